@@ -8,17 +8,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { oneLineErrors } from './cli/options.js';
+import { useOneLineUsageErrors } from './cli/options.js';
 import { runCommand } from './cli/run.js';
-import { comeBack } from './demo/chapters/return.js';
-import { lastScreen } from './demo/last-screen.js';
-import { Checker, Guide, type Narrator, wrap } from './demo/narrator.js';
+import { rejoinChapter } from './demo/chapters/return.js';
+import { type DemoChapter, DemoContext } from './demo/context.js';
+import { formatDemoFinalScreen } from './demo/last-screen.js';
+import { type DemoReporter, GuidedDemoReporter, TerseDemoReporter, wordWrap } from './demo/narrator.js';
 import { DemoNetwork } from './demo/network.js';
-import { checkMachine } from './demo/preflight.js';
-import { endAllPrograms } from './demo/processes.js';
-import { Report } from './demo/report.js';
-import { type Chapter, Scene } from './demo/scene.js';
-import { CHAPTERS, tell } from './demo/story.js';
+import { checkDemoRequirements } from './demo/preflight.js';
+import { killAllPrograms } from './demo/processes.js';
+import { DemoReport } from './demo/report.js';
+import { DEMO_CHAPTERS, runDemoChapters } from './demo/story.js';
 
 interface Flags {
   story?: boolean;
@@ -48,7 +48,7 @@ const TEST_NETWORK = {
 const WELCOME =
   "This demo runs a network of Galaxy nodes on this machine. It shows how institutions join, and what happens to a user's work when a node restarts, leaves or crashes, when the coordinator is down, and when an uninvited node tries to join. All processes, data and signatures are real. Press Ctrl+C at any time to stop everything.";
 
-const program = oneLineErrors(new Command('demo'))
+const program = useOneLineUsageErrors(new Command('demo'))
   .description(
     'Run a demo network on this machine: a coordinator and three Galaxy nodes, with a user, a drain and a crash. The network keeps running afterwards so that you can explore it.',
   )
@@ -79,9 +79,9 @@ Examples:
 
 /** Runs the demo as a test: prints a table of results and returns the exit code. */
 async function runAsTest(flags: Flags): Promise<number> {
-  await checkMachine({ folder: flags.data, port: flags.port ?? 0 });
-  const narrator = new Checker(process.stderr);
-  return runDemo(flags, { port: flags.port ?? 0, chapters: CHAPTERS, narrator }, async (scene, outcome) => {
+  await checkDemoRequirements({ folder: flags.data, port: flags.port ?? 0 });
+  const narrator = new TerseDemoReporter(process.stderr);
+  return runDemo(flags, { port: flags.port ?? 0, chapters: DEMO_CHAPTERS, narrator }, async (scene, outcome) => {
     const { report } = scene;
     if (outcome === 'interrupted') report.notReached('interrupted');
     const total = report.lines.length;
@@ -95,23 +95,23 @@ async function runAsTest(flags: Flags): Promise<number> {
 
 /** Runs the demo as a guided tour, then keeps the network running until the user interrupts it. */
 async function runAsTour(flags: Flags): Promise<number> {
-  await checkMachine({ folder: flags.data, port: flags.port ?? DEFAULT_TOUR_PORT });
+  await checkDemoRequirements({ folder: flags.data, port: flags.port ?? DEFAULT_TOUR_PORT });
   const print = (text: string) => process.stdout.write(`${text}\n`);
   const columns = Math.min(process.stdout.columns || COLUMNS_MAX, COLUMNS_MAX);
-  const narrator = new Guide(process.stdout, {
+  const narrator = new GuidedDemoReporter(process.stdout, {
     pauseMs: flags.fast ? 0 : (flags.pause ?? (process.stdin.isTTY ? null : PAUSE_SECONDS * 1000)),
     columns,
     isTerminal: process.stdout.isTTY && process.stderr.isTTY,
   });
-  print(wrap(WELCOME, columns).join('\n'));
-  const chapters = [...CHAPTERS, comeBack];
+  print(wordWrap(WELCOME, columns).join('\n'));
+  const chapters = [...DEMO_CHAPTERS, rejoinChapter];
   return runDemo(flags, { port: flags.port ?? DEFAULT_TOUR_PORT, chapters, narrator }, async (scene, outcome, stop) => {
     if (outcome === 'interrupted') return 1;
     const { report, network } = scene;
     if (report.failed > 0) {
       print('\nA check failed, so the demo stops here. The processes keep running so that you can inspect them.');
       for (const { place, folder } of network.nodes.values()) print(`  ${place.name}: ${folder}`);
-    } else print(`\n${lastScreen(scene).join('\n')}`);
+    } else print(`\n${formatDemoFinalScreen(scene).join('\n')}`);
     await stop;
     return report.failed === 0 ? 0 : 1;
   });
@@ -119,24 +119,24 @@ async function runAsTour(flags: Flags): Promise<number> {
 
 interface DemoPlan {
   port: number;
-  chapters: readonly Chapter[];
-  narrator: Narrator;
+  chapters: readonly DemoChapter[];
+  narrator: DemoReporter;
 }
 
 /** Runs the chapters, then stops every process that the demo started, whatever the outcome. */
 async function runDemo(
   flags: Flags,
   { port, chapters, narrator }: DemoPlan,
-  afterwards: (scene: Scene, outcome: 'told' | 'interrupted', stop: Promise<void>) => Promise<number>,
+  afterwards: (scene: DemoContext, outcome: 'told' | 'interrupted', stop: Promise<void>) => Promise<number>,
 ): Promise<number> {
   const folder = flags.data === undefined ? mkdtempSync(join(tmpdir(), 'galaxy-demo-')) : resolve(flags.data);
   const isToBeRemoved = flags.story === true && flags.data === undefined && !flags.keep;
   const network = new DemoNetwork({ folder, logLevel: flags.logLevel, port, ...TEST_NETWORK });
-  const scene = new Scene(network, new Report(narrator), narrator, folder);
+  const scene = new DemoContext(network, new DemoReport(narrator), narrator, folder);
   const stop = waitForSignal();
   try {
     const outcome = await Promise.race([
-      tell(scene, chapters).then(() => 'told' as const),
+      runDemoChapters(scene, chapters).then(() => 'told' as const),
       stop.then(() => 'interrupted' as const),
     ]);
     if (outcome === 'interrupted') narrator.hush();
@@ -144,7 +144,7 @@ async function runDemo(
   } finally {
     process.stderr.write('\nStopping the processes …\n');
     await network.stop(STOP_MS);
-    await endAllPrograms();
+    await killAllPrograms();
     if (isToBeRemoved) rmSync(folder, { recursive: true, force: true });
     else
       process.stderr.write(
@@ -159,7 +159,7 @@ function waitForSignal(): Promise<void> {
     let wasSignalled = false;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
       process.on(signal, () => {
-        if (wasSignalled) void endAllPrograms().then(() => process.kill(process.pid, 'SIGKILL'));
+        if (wasSignalled) void killAllPrograms().then(() => process.kill(process.pid, 'SIGKILL'));
         wasSignalled = true;
         resolveOnce();
       });

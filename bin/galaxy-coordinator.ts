@@ -5,10 +5,10 @@
  */
 import '../protocol/runtime/polyfill.js';
 import { createCoordinatorProgram } from './coordinator-commands/program.js';
-import { optionsOf } from './coordinator-commands/source.js';
-import { answerVersionOnTerminal } from './shared-commands/version-command.js';
+import { readCoordinatorOptions } from './coordinator-commands/source.js';
+import { printVersionIfInteractive } from './shared-commands/version-command.js';
 
 const program = createCoordinatorProgram();
 
 // The bundle is CommonJS, which has no top-level `await`. An unhandled rejection still exits the process.
-void answerVersionOnTerminal('coordinator', optionsOf).then(() => program.parseAsync());
+void printVersionIfInteractive('coordinator', readCoordinatorOptions).then(() => program.parseAsync());

@@ -5,10 +5,10 @@
  * are listed in node-commands/program.ts.
  */
 import '../protocol/runtime/polyfill.js';
-import { createNodeProgram, optionsOf } from './node-commands/program.js';
-import { answerVersionOnTerminal } from './shared-commands/version-command.js';
+import { createNodeProgram, readNodeOptions } from './node-commands/program.js';
+import { printVersionIfInteractive } from './shared-commands/version-command.js';
 
 const program = createNodeProgram();
 
 // The bundle is CommonJS, which has no top-level `await`. An unhandled rejection still exits the process.
-void answerVersionOnTerminal('node', optionsOf).then(() => program.parseAsync());
+void printVersionIfInteractive('node', readNodeOptions).then(() => program.parseAsync());

@@ -1,7 +1,7 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
 import { type OptionSpecs, writeToConfig } from '../protocol/runtime/config/config.js';
-import { type OptionSource, optionValue } from './cli/options.js';
+import { type OptionSource, parseOptionValue } from './cli/options.js';
 
 /** Sets one option in the configuration file, creating the file if necessary. Returns the parsed value. */
 export function writeOption<T extends OptionSpecs>(
@@ -10,7 +10,7 @@ export function writeOption<T extends OptionSpecs>(
   name: string,
   text: string,
 ): unknown {
-  const value = optionValue(source, name, text);
+  const value = parseOptionValue(source, name, text);
   writeToConfig(source.specs, file, name, value);
   return value;
 }

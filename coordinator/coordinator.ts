@@ -7,7 +7,7 @@
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { standbyErrors } from '../protocol/calls/standby.js';
-import { backupCommands } from '../protocol/ops/backup/service.js';
+import { createBackupHandlers } from '../protocol/ops/backup/service.js';
 import type { Monitor } from '../protocol/ops/monitor/monitor.js';
 import type { Usage } from '../protocol/ops/usage/usage.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
@@ -17,25 +17,25 @@ import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { OpenEventLoop } from '../protocol/runtime/event-loop.js';
 import { Lifecycle } from '../protocol/runtime/lifecycle.js';
 import type { Logger } from '../protocol/runtime/logging/logger.js';
-import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost, type P2pHostFactory } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
 import { upgradeFolder } from '../protocol/runtime/store/migrations/upgrade.js';
 import type { Store } from '../protocol/runtime/store/store.js';
-import { levelStores, type Stores } from '../protocol/runtime/store/store.js';
+import { levelStoreFactory, type StoreFactory } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
-import type { CreateDoor } from './app/adapters.js';
+import type { CreateCoordinatorHttpServer } from './app/adapters.js';
 import { type EntranceRow, listEntrances, setEntrance } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
-import { invite, rehome, revoke } from './app/operator.js';
+import { inviteNode, rehomeUsers, revokeNode } from './app/operator.js';
 import type { OperatorAccess } from './app/operator-page.js';
 import type { CoordinatorAddresses, CoordinatorRole } from './app/role.js';
-import { createRole } from './app/role.js';
+import { createCoordinatorRole } from './app/role.js';
 import { addStandby, removeStandby } from './app/standby-services.js';
-import { type CoordinatorStatus, peerListing } from './app/status.js';
+import { buildPeerListing, type CoordinatorStatus } from './app/status.js';
 import type { PeerListing } from './dashboard/pages.js';
 import type { Directory } from './directory/directory.js';
 import type { OpenInvitation } from './directory/invitations.js';
-import { Seat } from './directory/seat.js';
+import { CoordinatorMachine } from './directory/seat.js';
 import type { Homes } from './homes/homes.js';
 import type { GeoSource } from './members/default-geo.js';
 import type { Registry } from './members/registry.js';
@@ -44,7 +44,7 @@ import type { Repository } from './repository/repository.js';
 import type { LeaderKey } from './standby/election.js';
 import { Election } from './standby/election.js';
 import { EtcdLeaderKey } from './standby/etcd.js';
-import type { Promotion } from './standby/roles.js';
+import type { StandbyPromotionResult } from './standby/roles.js';
 import { CoordinatorRoles } from './standby/roles.js';
 
 export type { CoordinatorAddresses, CoordinatorStatus };
@@ -61,14 +61,14 @@ export interface CoordinatorDeps {
   /** Creates the event loop monitor. If omitted, the event loop is not monitored. */
   eventLoop?: OpenEventLoop;
   fetch?: typeof fetch;
-  createHost?: CreateHost;
-  stores?: Stores;
+  createHost?: P2pHostFactory;
+  stores?: StoreFactory;
   /** Opens the repository's blob store. */
   openBlobs?: typeof openBlobStore;
   /** Whether to keep the usage tables up to date from startup, instead of from the first query. */
   followsUsage?: boolean;
   /** Creates the HTTP server for users. */
-  createDoor?: CreateDoor;
+  createDoor?: CreateCoordinatorHttpServer;
   /** Provides the default location database. Without it, only `locations` and `geo.database` are used. */
   geoSource?: GeoSource;
   /** A custom leader election backend, used instead of etcd. */
@@ -109,7 +109,7 @@ export interface Coordinator {
   revoke(who: string, reason: string): Promise<{ peerId: string; name: string }>;
   /**
    * Grants or withdraws a node's approval as an entrance.
-   * @throws `coordinator/no-entrance`, and the errors of `revoke`
+   * @throws `coordinator/no-entrance`, and the errors of `revokeNode`
    */
   setEntrance(who: string, isApproved: boolean): Promise<EntranceRow>;
   entrances(): EntranceRow[];
@@ -133,7 +133,7 @@ export interface Coordinator {
    * Promotes this standby to active coordinator.
    * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`
    */
-  promote(): Promise<Promotion>;
+  promote(): Promise<StandbyPromotionResult>;
   /** Resolves when no switch between the active and standby roles is in progress. */
   settled(): Promise<void>;
   /** Control socket handlers used by the `backup` command. */
@@ -144,7 +144,7 @@ export interface Coordinator {
 /** Opens the store and builds a coordinator. Call `start` to run it. */
 export async function createCoordinator(options: CoordinatorOptions, deps: CoordinatorDeps): Promise<Coordinator> {
   const { folder, key, log, clock = systemClock, random = systemRandom, fetch: fetcher = fetch } = deps;
-  const { createHost = hostOnLibp2p, stores = levelStores, openBlobs = openBlobStore } = deps;
+  const { createHost = createDefaultLibp2pHost, stores = levelStoreFactory, openBlobs = openBlobStore } = deps;
 
   await upgradeFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
   const storeFolder = folder.file('store');
@@ -160,10 +160,10 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   }
 
   async function compose(): Promise<Coordinator> {
-    const seat = await Seat.open({ store: opened, signer: key, clock, random }, folder.info);
+    const seat = await CoordinatorMachine.open({ store: opened, signer: key, clock, random }, folder.info);
     const commonDeps = { seat, key, createHost, clock, log };
     const build = (): Promise<CoordinatorRole> =>
-      createRole(options, {
+      createCoordinatorRole(options, {
         ...deps,
         ...commonDeps,
         random,
@@ -204,23 +204,23 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       start: () => lifecycle.start(),
       stop: () => lifecycle.stop(),
       addresses: () => roles.current.addresses(),
-      invite: async (invitation) => invite(active().core, invitation),
+      invite: async (invitation) => inviteNode(active().core, invitation),
       invitations: async () => active().core.invitations.list(),
       withdraw: async (id) => active().core.invitations.withdraw(id),
       get dashboard() {
         return active().doors.page;
       },
-      peers: (all) => peerListing(active().core, active().doors, 'operator', all),
-      revoke: async (who, reason) => revoke(active().core, who, reason),
+      peers: (all) => buildPeerListing(active().core, active().doors, 'operator', all),
+      revoke: async (who, reason) => revokeNode(active().core, who, reason),
       setEntrance: async (who, isApproved) => setEntrance(active().core, who, isApproved),
       entrances: () => listEntrances(active().core),
-      rehome: async (who, to) => rehome(active().core, who, to),
+      rehome: async (who, to) => rehomeUsers(active().core, who, to),
       status: () => roles.current.status(),
       addStandby: async (institution) => ({ roster: await addStandby(active().core, institution) }),
       removeStandby: async () => removeStandby(active().core),
       promote: () => roles.promote(),
       settled: () => roles.settled(),
-      backupCommands: backupCommands({
+      backupCommands: createBackupHandlers({
         folder,
         store: opened,
         blobs: () => roles.current.repository.blobs,

@@ -1,5 +1,5 @@
 /** All storage namespaces of the coordinator, listed in one place so that no two services use the same one. */
-export const NAMESPACES = {
+export const COORDINATOR_STORE_NAMESPACES = {
   /** Coordinator metadata and counters: term, last epoch, last node number, network key, member list version. */
   meta: 'meta',
   /** The signed member list; see protocol/trust/members.ts. */

@@ -1,40 +1,49 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
-import { type Content, type ContentFile, mainFile } from '../protocol/account/entries.js';
-import type { Draft } from '../protocol/account/entry.js';
+import { type ContentFile, type DatasetContent, getPrimaryFile } from '../protocol/account/entries.js';
+import type { DraftEntry } from '../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
 import type { Clock } from '../protocol/runtime/clock.js';
-import { refuseDeep } from '../protocol/runtime/json-bounds.js';
+import { assertJsonDepth } from '../protocol/runtime/json-bounds.js';
 import { JSON_DEPTH_MAX } from './api/http/validation.js';
-import { type LevelBase, levelDrafts, levelFrom, type Member } from './data/collections/collection-drafts.js';
+import {
+  buildElementTree,
+  buildElementTreeDrafts,
+  type ElementWithPath,
+  type SharedCollectionFields,
+} from './data/collections/collection-drafts.js';
 import { historyErrors } from './data/histories/errors.js';
-import { historyMemberSteps, type StoreMember } from './data/model-store/export.js';
-import { type Into, lazyStoreDrafts } from './data/model-store/import.js';
-import type { ReadStore } from './data/model-store/read.js';
+import { buildHistoryArchiveMembers, type ModelStoreMember } from './data/model-store/export.js';
+import { generateHistoryImport, type ModelStoreImportTarget } from './data/model-store/import.js';
+import type { ParsedModelStore } from './data/model-store/read.js';
 import { isShared } from './data/sharing/access.js';
-import { type OwnedHistory, Owners, type OwnersDeps } from './data/sharing/owners.js';
-import { freeSlugFor, isSlug, slugsBeside } from './data/sharing/slugs.js';
+import { type OwnedHistory, OwnerLookup, type OwnerLookupDeps } from './data/sharing/owners.js';
+import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './data/sharing/slugs.js';
 import type { Spreadsheet } from './data/workbooks/spreadsheet.js';
-import type { Cell } from './data/workbooks/xlsx-reader.js';
-import { type Indexed, Indexer, type IndexOptions } from './jobs/outputs/index-files.js';
-import { type AdoptedOutput, heldIn } from './jobs/outputs/outcome.js';
-import type { LocalRun } from './jobs/runners/local.js';
+import type { SpreadsheetCell } from './data/workbooks/xlsx-reader.js';
+import { type IndexableOutput, OutputIndexer, type OutputIndexerOptions } from './jobs/outputs/index-files.js';
+import { type StoredOutput, toContentFiles } from './jobs/outputs/outcome.js';
+import type { LocalProcessHandle } from './jobs/runners/local.js';
 import type { ToolParameter } from './toolbox/tool.js';
-import { levelsAround, type PartOf, partTaken } from './workflows/invocations/parts.js';
-import { connectionsOf, type Invocation } from './workflows/invocations/progress.js';
-import { parameterFinder } from './workflows/step-parameters.js';
+import { getStepConnections, type Invocation } from './workflows/invocations/progress.js';
+import {
+  getSubcollectionTypePerJob,
+  getSubworkflowRunLevels,
+  type SubcollectionTypeLookup,
+} from './workflows/invocations/subcollections.js';
+import { createParameterFinder } from './workflows/step-parameters.js';
 
 /** Returns the blob id of a dataset's primary file. */
-export function primaryBlob(content: Pick<Content, 'files'> | undefined): string | undefined {
-  return mainFile(content && { files: content.files })?.id;
+export function primaryBlob(content: Pick<DatasetContent, 'files'> | undefined): string | undefined {
+  return getPrimaryFile(content && { files: content.files })?.id;
 }
 
 /** Finds histories and their owners in the logs stored on this node, without querying other nodes. */
 export class HistoryOwners {
-  private readonly owners: Owners;
+  private readonly owners: OwnerLookup;
 
-  constructor(deps: Pick<OwnersDeps, 'log'>) {
-    this.owners = new Owners({ log: deps.log });
+  constructor(deps: Pick<OwnerLookupDeps, 'log'>) {
+    this.owners = new OwnerLookup({ log: deps.log });
   }
 
   find(history: string): Promise<OwnedHistory | undefined> {
@@ -55,7 +64,7 @@ export class HistoryOwners {
 
 /** An unused slug for a history, derived from its name. */
 export function freeSlug(view: AccountView, { id, name }: Pick<HistoryRecord, 'id' | 'name'>): string {
-  return freeSlugFor(name, 'history', slugsBeside(view, 'history', id));
+  return generateUniqueSlug(name, 'history', getOtherItemSlugs(view, 'history', id));
 }
 
 /**
@@ -64,60 +73,64 @@ export function freeSlug(view: AccountView, { id, name }: Pick<HistoryRecord, 'i
  */
 export function checkedSlug(view: AccountView, { id }: Pick<HistoryRecord, 'id'>, slug: string): string {
   if (!isSlug(slug)) throw historyErrors('bad-slug', { slug });
-  if (slugsBeside(view, 'history', id).has(slug)) throw historyErrors('slug-taken', { slug });
+  if (getOtherItemSlugs(view, 'history', id).has(slug)) throw historyErrors('slug-taken', { slug });
   return slug;
 }
 
 /** Builds the log entry drafts for a nested collection whose elements are already known. */
-export function nestedDrafts(id: string, elements: readonly Member[], base: LevelBase): Draft[] {
-  return levelDrafts(id, levelFrom(elements), base);
+export function nestedDrafts(
+  id: string,
+  elements: readonly ElementWithPath[],
+  base: SharedCollectionFields,
+): DraftEntry[] {
+  return buildElementTreeDrafts(id, buildElementTree(elements), base);
 }
 
 /** Indexes a single file, without cancellation. */
-export function withIndex<T extends Indexed>(
+export function withIndex<T extends IndexableOutput>(
   deps: { clock: Clock },
   result: T,
-  { running, ...options }: Omit<IndexOptions, 'run'> & { running(run: LocalRun): void },
+  { running, ...options }: Omit<OutputIndexerOptions, 'run'> & { running(run: LocalProcessHandle): void },
 ): Promise<T> {
   const run = { signal: new AbortController().signal, follow: running };
-  return new Indexer(deps, { ...options, run }).indexed(result);
+  return new OutputIndexer(deps, { ...options, run }).indexed(result);
 }
 
 /** Returns the content files of a collected job output. */
-export function filesOf(output: AdoptedOutput): ContentFile[] {
-  return heldIn(output).files;
+export function filesOf(output: StoredOutput): ContentFile[] {
+  return toContentFiles(output).files;
 }
 
 /** Builds the log entry drafts that import a model store. */
-export function storeDrafts(store: ReadStore, into: Into): Draft[] {
-  return [...lazyStoreDrafts(store, into)].filter((draft) => draft !== undefined);
+export function storeDrafts(store: ParsedModelStore, into: ModelStoreImportTarget): DraftEntry[] {
+  return [...generateHistoryImport(store, into)].filter((draft) => draft !== undefined);
 }
 
 /** Returns the JSON value unchanged, or throws if it is nested too deeply. */
 export function shallow(value: unknown, what = 'The JSON of the request'): unknown {
-  refuseDeep(value, what, JSON_DEPTH_MAX);
+  assertJsonDepth(value, what, JSON_DEPTH_MAX);
   return value;
 }
 
 /** Lists the archive members of a history export. */
-export function historyMembers(...given: Parameters<typeof historyMemberSteps>): StoreMember[] {
-  const steps = historyMemberSteps(...given);
+export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMembers>): ModelStoreMember[] {
+  const steps = buildHistoryArchiveMembers(...given);
   for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
 }
 
-export function partsFor(invocation: Invocation, step: number): PartOf {
-  const levels = levelsAround(invocation);
-  const sources = connectionsOf(invocation.definition, step);
+export function partsFor(invocation: Invocation, step: number): SubcollectionTypeLookup {
+  const levels = getSubworkflowRunLevels(invocation);
+  const sources = getStepConnections(invocation.definition, step);
   return (path, parameter, id) => {
     const type = invocation.view.get('collection', id)?.collectionType;
     const around = Math.max(0, ...(sources.get(path) ?? []).map((from) => levels[from.step] ?? 0));
-    return type === undefined ? undefined : partTaken(parameter, type, around);
+    return type === undefined ? undefined : getSubcollectionTypePerJob(parameter, type, around);
   };
 }
 
 /** Returns the first tool parameter at a path, searching all cases of conditionals. */
 export function parameterAt(inputs: readonly ToolParameter[], path: string): ToolParameter | undefined {
-  return parameterFinder(inputs)(path)[0];
+  return createParameterFinder(inputs)(path)[0];
 }
 
 /** The cells of a sheet's first row, up to the first empty one. */
@@ -127,7 +140,7 @@ export function titlesOf({ rows: [titles = []] }: Spreadsheet): string[] {
 }
 
 /** The rows below the first, up to the first one in which `column` is empty. */
-export function filledRows({ rows }: Spreadsheet, column: number): (readonly Cell[])[] {
+export function filledRows({ rows }: Spreadsheet, column: number): (readonly SpreadsheetCell[])[] {
   const lines = rows.slice(1);
   const end = lines.findIndex((row) => (row[column] ?? '') === '');
   return lines.slice(0, end < 0 ? undefined : end);

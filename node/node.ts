@@ -16,64 +16,67 @@
 
 import { Monitor } from '../protocol/ops/monitor/monitor.js';
 import type { Clock } from '../protocol/runtime/clock.js';
-import type { Reloaded } from '../protocol/runtime/config/live-options.js';
+import type { ConfigReloadResult } from '../protocol/runtime/config/live-options.js';
 import { type ControlHandler, ControlServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
-import type { Part } from '../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../protocol/runtime/lifecycle.js';
 import type { ApiServer } from './api/server.js';
-import { controlCommands } from './app/control.js';
+import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './app/core.js';
-import { createErasure } from './app/erasure.js';
-import { createDoors, type DoorsDeps } from './app/http.js';
-import { join } from './app/join-command.js';
-import { watchNode } from './app/metrics.js';
-import { createReplication, type NodeServices, openDrain, startMember } from './app/network-services.js';
-import { offlineCommands } from './app/offline-commands.js';
-import { createDomain, type Domain } from './app/services.js';
-import { Site } from './app/site.js';
-import { createReports, type NodeDescription } from './app/status.js';
+import { createErasureServices } from './app/erasure.js';
+import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
+import { joinAndSaveRecord } from './app/join-command.js';
+import { registerNodeMetrics } from './app/metrics.js';
+import { createReplication, type NodeServices, openDrain, startMemberNetworkClient } from './app/network-services.js';
+import { createOfflineUserCommands } from './app/offline-commands.js';
+import { createDomainServices, type DomainServices } from './app/services.js';
+import { HttpServerState } from './app/site.js';
+import { createStatusReports, type NodeDescription } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
-import { refuseOwnData } from './data/file-sources/source-folder.js';
+import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
 import { isDeletionPaused } from './network/deletion/pause.js';
 import { DrainGate } from './network/drain/gate.js';
 import type { NetworkRecord } from './network/network-record.js';
 import { Shutdown } from './network/shutdown.js';
-import { openWhenChecked } from './network/startup.js';
+import { startServingAfterHomeCheck } from './network/startup.js';
 import type { NodeOptions } from './options.js';
 import type { JoinResult } from './peers/join.js';
 
 export { systemRuntime };
 
-export interface GalaxyNode extends Part {
+export interface GalaxyNode extends LifecycleService {
   start(): Promise<void>;
   stop(): Promise<void>;
   /** Handles SIGTERM. A member either leaves temporarily or drains first, depending on `network.onTerminate`. */
   terminate(): Promise<void>;
   /** Handles SIGHUP: reloads the configuration, the tools and the other files that the options refer to. */
-  reload(): Promise<Reloaded>;
+  reload(): Promise<ConfigReloadResult>;
   describe(): NodeDescription;
   /** Resolves when the process should exit, after a `stop` command or a completed drain. */
   readonly done: Promise<void>;
   /** The node's internal services, for programs that embed a node, such as `tool test`. */
-  readonly parts: NodeParts;
+  readonly parts: EmbeddedNodeServices;
 }
 
-export interface NodeParts
+export interface EmbeddedNodeServices
   extends Pick<NodeCore, 'accounts' | 'blobs' | 'log' | 'neighbours'>,
-    Pick<Domain, 'histories' | 'datasets' | 'collections' | 'jobs' | 'uploads' | 'toolbox' | 'tables' | 'homes'>,
+    Pick<
+      DomainServices,
+      'histories' | 'datasets' | 'collections' | 'jobs' | 'uploads' | 'toolbox' | 'tables' | 'homes'
+    >,
     Pick<NodeServices, 'ledger' | 'replication' | 'secondHolder'> {
   clock: Clock;
   monitor: Monitor;
 }
 
 /** Factories of the HTTP server and the control socket. The simulator replaces them to run many nodes in one process. */
-export interface Entries {
-  createDoors(deps: DoorsDeps): Promise<Pick<ApiServer, 'start' | 'stop' | 'httpServer'>>;
-  createControl(core: NodeCore, commands: Record<string, ControlHandler>): Part;
+export interface NodeAdapterFactories {
+  createDoors(deps: NodeHttpServerDeps): Promise<Pick<ApiServer, 'start' | 'stop' | 'httpServer'>>;
+  createControl(core: NodeCore, commands: Record<string, ControlHandler>): LifecycleService;
 }
 
-const DEFAULT_ADAPTERS: Entries = {
-  createDoors,
+const DEFAULT_ADAPTERS: NodeAdapterFactories = {
+  createDoors: createNodeHttpServer,
   createControl: ({ folder, runtime }, commands) =>
     new ControlServer({ folder, log: runtime.logger, clock: runtime.clock }, commands),
 };
@@ -82,7 +85,7 @@ export async function createNode(
   options: NodeOptions,
   folder: DataFolder,
   runtime: NodeRuntime = systemRuntime(options),
-  adapters: Entries = DEFAULT_ADAPTERS,
+  adapters: NodeAdapterFactories = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
   const { clock, logger: log, eventLoop } = runtime;
   const monitor = await Monitor.create({ program: 'node', clock, log, eventLoop }, options);
@@ -95,14 +98,14 @@ export async function createNode(
   }
 }
 
-async function assemble(core: NodeCore, adapters: Entries, monitor: Monitor): Promise<GalaxyNode> {
+async function assemble(core: NodeCore, adapters: NodeAdapterFactories, monitor: Monitor): Promise<GalaxyNode> {
   const { options, live, lifecycle, log, blobs, accounts, membership, neighbours } = core;
   const { clock } = core.runtime;
-  const site = new Site({ neighbours, clock }, options);
+  const site = new HttpServerState({ neighbours, clock }, options);
   const services = await createServices(core, site, (): Promise<void> => shutdown.disconnect());
   const { domain, ledger, replication, secondHolder, drain } = services;
-  watchNode(monitor, services);
-  const { identity, describe, ...reports } = createReports(services, monitor, site.nodeUrl);
+  registerNodeMetrics(monitor, services);
+  const { identity, describe, ...reports } = createStatusReports(services, monitor, site.nodeUrl);
   const api = await adapters.createDoors({
     core,
     domain,
@@ -120,7 +123,7 @@ async function assemble(core: NodeCore, adapters: Entries, monitor: Monitor): Pr
     { awayMs, onTerminate: () => options['network.onTerminate'], folderDefault: core.info.onTerminate },
   );
   const takePart = (record: NetworkRecord) =>
-    startMember(services, { identity, api, onClone: (error) => shutdown.fail(error) }, record);
+    startMemberNetworkClient(services, { identity, api, onClone: (error) => shutdown.fail(error) }, record);
 
   // The server listens before the node registers, because the network may need its port.
   // Requests wait until the first attempt to register has ended.
@@ -129,14 +132,14 @@ async function assemble(core: NodeCore, adapters: Entries, monitor: Monitor): Pr
     start: async () => {
       if (membership.record) await takePart(membership.record);
       const queues = [domain.jobs, domain.scheduler, domain.changes];
-      await openWhenChecked({ neighbours, clock, queues, openRequests: site.opening.end });
+      await startServingAfterHomeCheck({ neighbours, clock, queues, openRequests: site.opening.end });
     },
     stop: () => shutdown.flush(),
   });
   lifecycle.add('readiness', monitor.running);
   live.onChange(['replication.paused'], () => neighbours.now.setPaused(options['replication.paused']));
   lifecycle.add('options', live);
-  const commands = controlCommands({
+  const commands = createNodeControlCommands({
     core,
     domain,
     drain,
@@ -163,11 +166,15 @@ async function assemble(core: NodeCore, adapters: Entries, monitor: Monitor): Pr
   };
 }
 
-async function createServices(core: NodeCore, site: Site, disconnect: () => Promise<void>): Promise<NodeServices> {
+async function createServices(
+  core: NodeCore,
+  site: HttpServerState,
+  disconnect: () => Promise<void>,
+): Promise<NodeServices> {
   const { options, folder, lifecycle, membership, neighbours } = core;
-  await refuseOwnData(options['uploads.fileSources'], folder.path);
+  await rejectDataFolderOverlap(options['uploads.fileSources'], folder.path);
   const sharedFolder = options['storage.sharedFolder'];
-  if (sharedFolder !== null) await refuseOwnData(options['uploads.fileSources'], sharedFolder);
+  if (sharedFolder !== null) await rejectDataFolderOverlap(options['uploads.fileSources'], sharedFolder);
 
   const untracked = (): number => domain.jobs.uploadsLeft + domain.jobs.undelivered;
   const { ledger, replication, secondHolder } = createReplication(core, untracked);
@@ -175,7 +182,12 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>
     isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone });
-  const domain: Domain = await createDomain({ core, ledger, siteUrl: site.siteUrl, isDeletionPaused: isPaused });
+  const domain: DomainServices = await createDomainServices({
+    core,
+    ledger,
+    siteUrl: site.siteUrl,
+    isDeletionPaused: isPaused,
+  });
   const gate = new DrainGate();
   core.institutions.lease.isFrozen = () => gate.frozen;
   const drain = await openDrain(core, ledger, site);
@@ -187,13 +199,13 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
     secondHolder,
     gate,
     drain,
-    erasure: createErasure(core, domain, isPaused),
+    erasure: createErasureServices(core, domain, isPaused),
   };
 }
 
 /** A stopped node's data folder, opened so that commands can run against it. */
-export interface OpenCore {
-  commands: ReturnType<typeof offlineCommands> & AuditCommands;
+export interface OfflineNode {
+  commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<JoinResult>;
   close(): Promise<void>;
 }
@@ -202,11 +214,11 @@ export async function openCore(
   options: NodeOptions,
   folder: DataFolder,
   runtime: NodeRuntime = systemRuntime(options),
-): Promise<OpenCore> {
+): Promise<OfflineNode> {
   const core = await openNodeCore(options, folder, runtime);
   return {
-    commands: withAudit(core, offlineCommands(core)),
-    join: (line, onProgress) => join(core, line, onProgress),
+    commands: withAudit(core, createOfflineUserCommands(core)),
+    join: (line, onProgress) => joinAndSaveRecord(core, line, onProgress),
     close: () => core.lifecycle.stop(),
   };
 }

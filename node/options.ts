@@ -3,22 +3,22 @@
 import { isAbsolute } from 'node:path';
 import { z } from 'zod';
 import { publicUrl } from '../protocol/calls/shapes.js';
-import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
-import { MEMORY_BYTES, MEMORY_BYTES_MIN } from '../protocol/log/memory-bound.js';
-import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
-import { addressRange } from '../protocol/runtime/addresses.js';
-import { liveOption, type OptionValues, option } from '../protocol/runtime/config/config.js';
+import { DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';
+import { ACCOUNT_CACHE_BYTES_DEFAULT, ACCOUNT_CACHE_BYTES_MIN } from '../protocol/log/memory-bound.js';
+import { EVENT_LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
+import { addressRangeSchema } from '../protocol/runtime/addresses.js';
+import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
 import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
 import { emailDomain } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProviders } from './accounts/openid/options.js';
-import { fileSources } from './data/file-sources/file-sources.js';
-import { BOUNDS } from './jobs/runners/bounds.js';
-import { HOURS } from './network/replication/hours.js';
-import { privateHost } from './remote/reach.js';
-import { ENGINES, PULLING } from './toolbox/requirements/requirement-engine.js';
-import { shedAddress } from './toolbox/shed/names.js';
-import { REGISTRIES, registries } from './workflows/registries.js';
+import { fileSourcesSchema } from './data/file-sources/file-sources.js';
+import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
+import { TIME_WINDOW_PATTERN } from './network/replication/hours.js';
+import { privateHostSchema } from './remote/allowed-hosts.js';
+import { CONTAINER_ENGINES, IMAGE_PULL_POLICIES } from './toolbox/requirements/requirement-engine.js';
+import { shedUrlSchema } from './toolbox/shed/names.js';
+import { DEFAULT_WORKFLOW_REGISTRIES, workflowRegistriesSchema } from './workflows/registries.js';
 
 const bytes = z.number().int().nonnegative();
 const email = z.email().max(255);
@@ -31,58 +31,62 @@ const hostPort = z
   .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, 'must be HOST:PORT, for example 127.0.0.1:8080');
 
 export const NODE_OPTIONS = {
-  dataFolder: option(
+  dataFolder: defineOption(
     z.string().min(1),
     './galaxy-data',
     'The folder that holds all data of this node. This is the folder to back up.',
   ),
-  name: option(z.string().min(1).max(200), 'Galaxy node', "The institution's name, as other nodes and users see it."),
-  brand: liveOption(z.string().max(200), '', 'Text next to the Galaxy logo. Empty: use the name option.'),
-  listen: option(
+  name: defineOption(
+    z.string().min(1).max(200),
+    'Galaxy node',
+    "The institution's name, as other nodes and users see it.",
+  ),
+  brand: defineLiveOption(z.string().max(200), '', 'Text next to the Galaxy logo. Empty: use the name option.'),
+  listen: defineOption(
     hostPort,
     '127.0.0.1:8080',
     'Address and port of the web interface and API. Port 0 picks a free port.',
   ),
-  publicUrl: option(
+  publicUrl: defineOption(
     z.union([publicUrl, z.literal('listen')]).nullable(),
     null,
     'The URL under which browsers reach this node. The coordinator checks it before it redirects users there.\n"listen": the address listened on. null: users reach this node through the coordinator only.',
   ),
-  trustedProxies: liveOption(
-    z.array(addressRange),
+  trustedProxies: defineLiveOption(
+    z.array(addressRangeSchema),
     [],
     'Address ranges of reverse proxies whose X-Forwarded-For header is trusted. Otherwise all clients behind a proxy share\none address, and failed sign-ins by some users lock out all of them.',
   ),
-  logLevel: liveOption(
+  logLevel: defineLiveOption(
     z.enum(['silent', 'error', 'warn', 'info', 'debug']),
     'info',
     'The log level. Logs are written to standard error.',
   ),
-  masterApiKey: liveOption(
+  masterApiKey: defineLiveOption(
     z.string().min(16).max(200).nullable(),
     null,
     'An API key with all rights, for setting up and for tests. null: none.',
     { secret: true },
   ),
   ...METRICS_OPTIONS,
-  ...LOOP_OPTIONS,
-  allowRegistration: liveOption(z.boolean(), true, 'Whether users may create their own accounts.'),
-  'accounts.providerOnly': liveOption(
+  ...EVENT_LOOP_OPTIONS,
+  allowRegistration: defineLiveOption(z.boolean(), true, 'Whether users may create their own accounts.'),
+  'accounts.providerOnly': defineLiveOption(
     z.boolean(),
     false,
     "Whether this institution's users sign up and sign in only through openid.providers. Their passwords are refused; API keys still work.",
   ),
-  'accounts.emailDomains': liveOption(
+  'accounts.emailDomains': defineLiveOption(
     z.array(emailDomain).min(1).max(1000).nullable(),
     null,
     'The e-mail domains that users may sign up with or change to, for example [uni.example, "*.uni.example"]. Existing accounts, and\naddresses that an administrator enters, are exempt. null: all domains.',
   ),
-  'accounts.verifyEmail': liveOption(
+  'accounts.verifyEmail': defineLiveOption(
     z.boolean(),
     true,
     'Whether users must confirm a new or changed address with a mailed link. This needs mail.server.',
   ),
-  'accounts.termsUrl': liveOption(
+  'accounts.termsUrl': defineLiveOption(
     z
       .url({ protocol: /^https?$/ })
       .max(1024)
@@ -90,37 +94,37 @@ export const NODE_OPTIONS = {
     null,
     'The URL of the terms of use. Each user must accept them in the browser, and again when this URL changes. null: none.',
   ),
-  'openid.providers': liveOption(
+  'openid.providers': defineLiveOption(
     openIdProviders,
     [],
     'OpenID Connect providers that users may sign in with: [{id: institute, label: Institute login,\nissuer: "https://login.institute.example", clientId: galaxy, secretFile: /etc/galaxy-node/openid-secret}]. Register this Galaxy\'s\nURL followed by /authnz/ID/callback as the redirect URI at the provider. `scopes` and an `icon` URL are optional.',
   ),
-  'audit.eventsMax': option(
+  'audit.eventsMax': defineOption(
     z.number().int().min(1000).max(10_000_000),
     AUDIT_EVENTS_MAX,
     'How many events of each type the audit log keeps. An event takes about 200 bytes. `galaxy-node audit` prints them.',
   ),
-  allowUserImpersonation: liveOption(
+  allowUserImpersonation: defineLiveOption(
     z.boolean(),
     false,
     "Whether administrators may impersonate other users. Each impersonation is recorded in the account's log.",
   ),
-  requireLogin: liveOption(
+  requireLogin: defineLiveOption(
     z.boolean().nullable(),
     null,
     'Whether users must sign in before they can work. Otherwise anonymous users get a history, can upload and run tools, and\nkeep their work when they sign up or sign in. In a network, signing in is always required.\nnull: required, except on a standalone node that listens only on this machine.',
   ),
-  'sharing.visitors': liveOption(
+  'sharing.visitors': defineLiveOption(
     z.boolean(),
     true,
     'Whether anonymous users may read items that are published or shared by link.',
   ),
-  'sharing.readById': option(
+  'sharing.readById': defineOption(
     z.boolean(),
     false,
     "Restores the rule of 0.2.0 for the data of this institution's own users: every signed-in user of this node may read an\nunrestricted dataset and its job by id, and an id replaces a sharing link. Ids can be guessed, so use it only in a closed lab.",
   ),
-  passwordHashing: option(
+  passwordHashing: defineOption(
     z.object({
       memoryKiB: z.number().int().min(8),
       iterations: z.number().int().min(1),
@@ -129,7 +133,7 @@ export const NODE_OPTIONS = {
     { memoryKiB: 19_456, iterations: 2, parallelism: 1 },
     'Cost of argon2id (OWASP: 19 MiB, 2 iterations). Lower it only for tests.',
   ),
-  sessionHours: liveOption(
+  sessionHours: defineLiveOption(
     z
       .number()
       .positive()
@@ -140,175 +144,179 @@ export const NODE_OPTIONS = {
     12,
     'Hours of inactivity after which a session expires, at most 12. Each use renews the session.',
   ),
-  'uploads.sizeMaxBytes': liveOption(
+  'uploads.sizeMaxBytes': defineLiveOption(
     bytes,
     50 * 2 ** 30,
     'Maximum size of one upload, in bytes. An account may have up to 500 unfinished or unused uploads, totalling four times this size.',
   ),
-  'uploads.privateHosts': liveOption(
-    z.array(privateHost),
+  'uploads.privateHosts': defineLiveOption(
+    z.array(privateHostSchema),
     [],
     'Hosts that users may fetch data from by URL although they are not public, as names, addresses or ranges, for example\n[data.institute.example, 192.0.2.0/24]. Everything else on this machine and in its private networks is refused.',
   ),
-  'workflows.registries': liveOption(
-    registries,
-    REGISTRIES,
+  'workflows.registries': defineLiveOption(
+    workflowRegistriesSchema,
+    DEFAULT_WORKFLOW_REGISTRIES,
     'GA4GH TRS registries from which users can import workflows, for example through links in tutorials.',
   ),
-  'uploads.fileSources': liveOption(
-    fileSources,
+  'uploads.fileSources': defineLiveOption(
+    fileSourcesSchema,
     [],
     'Local folders and S3-compatible buckets that signed-in users may browse and import files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}]. The key file holds the access key and its secret; omit it for a public bucket.\n`doc` (a description), `prefix` and `region` are optional. Files are copied unless the user chooses to link a file in a folder.\nWith `linked: true`, a folder\'s files are linked unless the user chooses a copy.\n`groups: [NAME]` restricts a source to administrators and the members of these groups.',
   ),
-  'storage.minFreeBytes': liveOption(
+  'storage.minFreeBytes': defineLiveOption(
     bytes,
     512 * 2 ** 20,
     'Minimum free disk space, in bytes. Below it, uploads and replicas are rejected.',
   ),
-  'storage.capacityBytes': liveOption(
+  'storage.capacityBytes': defineLiveOption(
     bytes.nullable(),
     null,
     'Space that this node offers for replicas from other nodes, in bytes. null: limited only by the disk.',
   ),
-  'storage.sharedFolder': option(
+  'storage.sharedFolder': defineOption(
     z.string().refine(isAbsolute, 'must be an absolute path, for example /mnt/storage/galaxy').nullable(),
     null,
     "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Existing files are moved at the next start. null: store files in the data folder.",
   ),
-  'storage.graceDays': liveOption(
-    z.number().min(GRACE_DAYS_MIN).max(3650),
+  'storage.graceDays': defineLiveOption(
+    z.number().min(DELETION_GRACE_DAYS_MIN).max(3650),
     30,
     'Days until a file is deleted from disk after everything that refers to it has been purged.',
   ),
-  'storage.scrubDays': liveOption(
+  'storage.scrubDays': defineLiveOption(
     z.number().min(1).max(3650),
     30,
     'Every file is verified at least once in this many days. A damaged file is quarantined and fetched again from another holder.',
   ),
-  'storage.memoryBytes': option(
-    bytes.min(MEMORY_BYTES_MIN),
-    MEMORY_BYTES,
+  'storage.memoryBytes': defineOption(
+    bytes.min(ACCOUNT_CACHE_BYTES_MIN),
+    ACCOUNT_CACHE_BYTES_DEFAULT,
     'Approximate memory for caching recently used accounts, in bytes. Other accounts are loaded from disk on demand.',
   ),
-  'usage.keepDays': option(
+  'usage.keepDays': defineOption(
     z.number().int().min(1).max(36_500).nullable(),
     null,
     'Days of records to retain in the usage tables, which `query` and `report` read. null: retain all.',
   ),
-  'jobs.handlers': option(z.number().int().min(1).max(64), 1, 'Number of job handler processes.'),
-  'jobs.slots': liveOption(
+  'jobs.handlers': defineOption(z.number().int().min(1).max(64), 1, 'Number of job handler processes.'),
+  'jobs.slots': defineLiveOption(
     z.number().int().min(1).max(10_000),
     2,
     'Maximum number of jobs that run at the same time on this machine.',
   ),
-  'jobs.cores': liveOption(
+  'jobs.cores': defineLiveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
     'Default number of cores per job, unless a routing rule sets it. Each core uses one slot. null: a job is assigned one core, but may use idle ones.',
   ),
-  'jobs.memoryMb': liveOption(
+  'jobs.memoryMb': defineLiveOption(
     z.number().int().min(16).nullable(),
     null,
     "Default memory per job in MiB, unless a routing rule sets it. null: a job is assigned its slot's share, but is killed only at 90 % of the machine's memory.",
   ),
-  'jobs.walltimeMinutes': liveOption(
+  'jobs.walltimeMinutes': defineLiveOption(
     z.number().positive().nullable(),
     null,
     'Default time limit per job in minutes, unless a routing rule sets it. null: no limit.',
   ),
-  'jobs.processesMax': liveOption(z.number().int().min(16), 4096, 'Maximum number of processes and threads per job.'),
-  'jobs.bounds': option(
-    z.enum(BOUNDS),
+  'jobs.processesMax': defineLiveOption(
+    z.number().int().min(16),
+    4096,
+    'Maximum number of processes and threads per job.',
+  ),
+  'jobs.bounds': defineOption(
+    z.enum(RESOURCE_LIMIT_BACKENDS),
     'cgroup v2',
     'How the memory, core and process limits of jobs are enforced: "cgroup v2", "cgroup v1", "prlimit" or "none". If a method is unavailable, the next is used. `status` shows the active one.',
   ),
-  'jobs.isolation': option(
+  'jobs.isolation': defineOption(
     z.enum(['auto', 'required', 'off']),
     'auto',
     'Whether bubblewrap hides the data folder, secrets and other jobs from local jobs. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
   ),
-  'jobs.readable': option(
+  'jobs.readable': defineOption(
     z.array(absolutePath).max(100),
     [],
     'Paths that every isolated job may read although they are hidden by default, for example a folder in a file source.',
   ),
-  'jobs.writable': option(
+  'jobs.writable': defineOption(
     z.array(absolutePath).max(100),
     [],
     'Folders and devices that every isolated job may write to, besides its own folder and the temporary folders.',
   ),
-  'jobs.hidden': option(
+  'jobs.hidden': defineOption(
     z.array(absolutePath).max(100),
     [],
     'Further files and folders that isolated jobs must not see, for example snapshots of the data folder.',
   ),
-  'jobs.batchSlots': liveOption(
+  'jobs.batchSlots': defineLiveOption(
     z.number().int().min(1).max(10_000),
     200,
     "Maximum number of this node's jobs that are pending or running in Slurm. Further jobs wait in the node's queue.",
   ),
-  'jobs.offload': liveOption(
+  'jobs.offload': defineLiveOption(
     z.boolean(),
     false,
     'Whether queued jobs may run on other nodes that lend slots. Their inputs are sent there, so only institutions in replication.maySendTo qualify.',
   ),
-  'jobs.lend': liveOption(
+  'jobs.lend': defineLiveOption(
     z.boolean(),
     false,
     "Whether to lend free slots to other nodes' jobs, which run with this node's tools and rules. Only institutions in replication.mayHoldFrom qualify.",
   ),
-  'jobs.lendSlots': liveOption(
+  'jobs.lendSlots': defineLiveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
     'Maximum number of slots lent to other nodes at a time. null: half of jobs.slots, and at least one.',
   ),
-  'jobs.queueMax': liveOption(
+  'jobs.queueMax': defineLiveOption(
     z.number().int().min(1),
     100_000,
     'Maximum number of waiting jobs. Further submissions are rejected.',
   ),
-  'jobs.conf': liveOption(
+  'jobs.conf': defineLiveOption(
     z.string().min(1).nullable(),
     null,
     "Path of a Galaxy job_conf.yml: environments, tool destinations, limits, and this node's `fairness` settings.\n`galaxy-node config validate` checks it. null: none.",
   ),
-  'jobs.tpv': liveOption(
+  'jobs.tpv': defineLiveOption(
     z.array(z.string().min(1)).max(100),
     [],
     'Paths of Total Perspective Vortex (TPV) rule files, read after those listed in jobs.conf. Later files override earlier ones.',
   ),
-  'tools.folders': liveOption(
+  'tools.folders': defineLiveOption(
     z.array(z.string()),
     [],
     'Folders with Galaxy tool wrappers (XML) besides the bundled ones.',
   ),
-  'tools.sheds': liveOption(
-    z.array(shedAddress).max(100),
+  'tools.sheds': defineLiveOption(
+    z.array(shedUrlSchema).max(100),
     [],
     'Tool Sheds from which administrators may install through the API, as Ephemeris does. Their tools run on this machine. Empty: none.\nThe first also replaces the main Tool Shed as the default of `galaxy-node tool install`.',
   ),
-  'tools.dataTables': liveOption(
+  'tools.dataTables': defineLiveOption(
     z.array(absolutePath).max(100),
     [],
     'Paths of tool_data_table_conf.xml files from another Galaxy or a shared folder. They are read in place.',
   ),
-  'tools.dataManagerFolder': option(
+  'tools.dataManagerFolder': defineOption(
     absolutePath.nullable(),
     null,
     'Where data managers put genomes and indexes. null: tool-data/managed in the data folder.',
   ),
-  'tools.environment': option(
+  'tools.environment': defineOption(
     z.string().max(10_000).nullable(),
     null,
     'Shell code that runs before a job, once for each required package that is not on PATH. {name} and {version}\nare substituted, for example: "module load {name}/{version}". null: none.',
   ),
-  'tools.container': option(
+  'tools.container': defineOption(
     z
       .strictObject({
-        engine: z.enum(ENGINES),
+        engine: z.enum(CONTAINER_ENGINES),
         images: z.record(z.string(), z.string()).default({}),
         folder: absolutePath.optional(),
-        pull: z.enum(PULLING).optional(),
+        pull: z.enum(IMAGE_PULL_POLICIES).optional(),
         readable: z.array(z.string()).default([]),
         network: z.boolean().default(false),
         networkFor: z.array(z.string().max(255)).max(1000).optional(),
@@ -319,12 +327,12 @@ export const NODE_OPTIONS = {
     null,
     'Container engine for tools whose packages are neither on PATH nor provided by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. The image comes from the wrapper, then from\n`images` (by package), then from BioContainers: in `folder` for apptainer, or among the local images of podman and docker.\n`pull`: which images may be downloaded: never, named (by a wrapper or `images`; the default) or all.\n`readable`: folders that every container may read.\n`network: true`: all containers get network access. `networkFor`: only the tools with these ids do.\n`limits: false`: do not limit cores, memory and processes, for machines that cannot enforce limits.\n`arguments`: extra arguments for the engine, such as --nv for GPUs. null: no containers.',
   ),
-  'tools.conda': option(
+  'tools.conda': defineOption(
     absolutePath.nullable(),
     null,
     'A conda installation (the folder that has envs) whose environments are named as Galaxy names them, for example\n__samtools@1.20. The node creates its environments there. null: the folder conda in the data folder.',
   ),
-  'tools.condaChannels': option(
+  'tools.condaChannels': defineOption(
     z
       .array(z.string().regex(/^[\w/][^\s]*$/, 'must be the name or the address of a channel'))
       .min(1)
@@ -332,171 +340,171 @@ export const NODE_OPTIONS = {
     ['conda-forge', 'bioconda'],
     'The channels from which the node creates conda environments, by priority.',
   ),
-  'tools.userTools': liveOption(
+  'tools.userTools': defineLiveOption(
     z.enum(['nobody', 'admins', 'everyone']),
     'admins',
     'Who may add and run user-defined tools (GalaxyUserTool). These always run in a container or under bubblewrap.\nWith open registration, "everyone" lets anyone run programs on this machine.',
   ),
-  'interactive.enabled': option(
+  'interactive.enabled': defineOption(
     z.boolean(),
     false,
     'Whether interactive tools (Jupyter and the like) run, in podman. Their pages are served under the address of this node\nand can act as the user who opens them: install only those that you trust.',
   ),
-  'interactive.publicUrl': option(
+  'interactive.publicUrl': defineOption(
     publicUrl.nullable(),
     null,
     'A second URL of this node, with its own host name, that serves interactive tools and is never proxied.\nAn entrance cannot serve interactive tools without it.',
   ),
-  'interactive.walltimeMinutes': liveOption(
+  'interactive.walltimeMinutes': defineLiveOption(
     z.number().positive(),
     480,
     'Time limit for interactive tools, in minutes. If the job has a shorter limit, that one applies.',
   ),
-  'mail.server': liveOption(
+  'mail.server': defineLiveOption(
     hostPort.nullable(),
     null,
     'The SMTP server for outgoing e-mail, as HOST:PORT, for example smtp.institute.example:587. It enables password reset\nlinks, optional job notifications and error reports. null: no e-mail is sent.',
   ),
-  'mail.security': liveOption(
+  'mail.security': defineLiveOption(
     z.enum(['starttls', 'tls', 'none']),
     'starttls',
     'Encryption of the SMTP connection. "starttls": require STARTTLS before sending. "tls": implicit TLS (port 465).\n"none": unencrypted, for a relay on this machine.',
   ),
-  'mail.from': liveOption(email.nullable(), null, "The sender address of this node's e-mail."),
-  'mail.user': liveOption(z.string().min(1).max(320).nullable(), null, 'The user name for the SMTP server.'),
-  'mail.passwordFile': liveOption(z.string().min(1).nullable(), null, 'A file that contains the SMTP password.'),
-  'mail.password': liveOption(
+  'mail.from': defineLiveOption(email.nullable(), null, "The sender address of this node's e-mail."),
+  'mail.user': defineLiveOption(z.string().min(1).max(320).nullable(), null, 'The user name for the SMTP server.'),
+  'mail.passwordFile': defineLiveOption(z.string().min(1).nullable(), null, 'A file that contains the SMTP password.'),
+  'mail.password': defineLiveOption(
     z.string().min(1).max(1024).nullable(),
     null,
     'The SMTP password, best set through GALAXY_NODE_MAIL_PASSWORD. mail.passwordFile takes precedence.',
     { secret: true },
   ),
-  'mail.reportsTo': liveOption(
+  'mail.reportsTo': defineLiveOption(
     email.nullable(),
     null,
     "The address that receives users' error reports about failed datasets. null: none.",
   ),
-  'client.folder': option(
+  'client.folder': defineOption(
     z.string().nullable(),
     null,
     "The unpacked Galaxy web client: the folder that contains dist/. null: the node's own copy, fetched at installation or at the first start.",
   ),
-  'tours.folder': liveOption(
+  'tours.folder': defineLiveOption(
     z.string().min(1).nullable(),
     null,
     "A folder of additional interactive tours, in the YAML format of Galaxy's training material. null: none.",
   ),
-  'network.listen': option(
+  'network.listen': defineOption(
     z.array(z.string()),
     ['/ip4/0.0.0.0/tcp/0'],
     'libp2p addresses to listen on, as multiaddrs. Used once the node has joined a network.',
   ),
-  'network.announce': option(
+  'network.announce': defineOption(
     z.array(z.string()),
     [],
     'Multiaddrs to announce to peers instead of the listen addresses, for example behind a NAT.',
   ),
-  'network.fastLane': option(
+  'network.fastLane': defineOption(
     z.boolean(),
     true,
     'Whether large files are transferred over separate TLS connections to the network.listen ports. false: use libp2p, which is slower.',
   ),
-  'network.directBytesMin': option(
+  'network.directBytesMin': defineOption(
     z.number().int().nonnegative().nullable(),
     8 * 2 ** 20,
     'Proxied downloads and resumable uploads of at least this many bytes are redirected to publicUrl, if the client supports it. null: never.',
   ),
-  'network.quietMinutes': liveOption(
+  'network.quietMinutes': defineLiveOption(
     z.number().min(0.01).max(10_080),
     5,
     'Minutes that a user must be idle before this node hands the account back to its preferred node, once that node is healthy again.',
   ),
-  'network.heartbeatMs': option(
+  'network.heartbeatMs': defineOption(
     z.number().int().min(50).max(60_000),
     1000,
     'Interval between heartbeats to the coordinator, in milliseconds.',
   ),
-  'replication.copies': liveOption(
+  'replication.copies': defineLiveOption(
     z.number().int().min(1).max(10),
     2,
     'Number of holders, other than this node, that must confirm a copy before data counts as safe.',
   ),
-  'replication.waitSeconds': liveOption(
+  'replication.waitSeconds': defineLiveOption(
     z.number().min(0).max(20),
     5,
     'Maximum seconds that a response waits for a second holder to store the change. 0: responses never wait.',
   ),
-  'replication.paused': liveOption(
+  'replication.paused': defineLiveOption(
     z.boolean(),
     false,
     'Pauses replication of files and changes. New data stays at risk until replication resumes.',
   ),
-  'replication.maxBytesPerSecond': liveOption(
+  'replication.maxBytesPerSecond': defineLiveOption(
     z.number().int().min(100_000).nullable(),
     null,
     'Total bandwidth limit for sending file copies and bundles, in bytes per second. Account changes are small and exempt. null: no limit.',
   ),
-  'replication.busyBytesPerSecond': liveOption(
+  'replication.busyBytesPerSecond': defineLiveOption(
     z.number().int().min(100_000).nullable(),
     40_000_000,
     'Bandwidth limit for sending file copies and bundles during the second after each user request, in bytes per second, to keep responses fast. It is ignored while the node is leaving. null: no limit.',
   ),
-  'replication.hours': liveOption(
-    z.string().regex(HOURS, 'must be like "22:00-06:00"').nullable(),
+  'replication.hours': defineLiveOption(
+    z.string().regex(TIME_WINDOW_PATTERN, 'must be like "22:00-06:00"').nullable(),
     null,
     'Local time window for sending additional copies, for example "22:00-06:00". The first copy of a file is sent at any time. null: always.',
   ),
-  'replication.graceMinutes': liveOption(
+  'replication.graceMinutes': defineLiveOption(
     z.number().min(0).max(43_200),
     30,
     'Minutes to wait for an unreachable holder before replacing its copies. The data is shown as at risk in the meantime.',
   ),
-  'replication.compareHours': liveOption(
+  'replication.compareHours': defineLiveOption(
     z.number().positive().max(8760),
     24,
     'Hours between checks that each holder still has all the files that it confirmed. Missing files are copied again.',
   ),
-  'replication.repairBytesPerSecond': liveOption(
+  'replication.repairBytesPerSecond': defineLiveOption(
     z.number().int().min(100_000).nullable(),
     25_000_000,
     'Bandwidth limit for replacing lost copies, in bytes per second, within replication.maxBytesPerSecond. Files with no other copy are exempt. null: no separate limit.',
   ),
-  'replication.prefetchBytes': liveOption(
+  'replication.prefetchBytes': defineLiveOption(
     z.number().int().min(0),
     128 * 2 ** 20,
     "Bytes of a user's recent histories to prefetch when the account moves to this node. 0: fetch files only on demand.",
   ),
-  'replication.mayHoldFrom': liveOption(
+  'replication.mayHoldFrom': defineLiveOption(
     z.array(z.string()).nullable(),
     null,
     "Other institutions whose users' data this node may store: as a replica, as their home node, or to show shared items. null: all.",
   ),
-  'replication.maySendTo': liveOption(
+  'replication.maySendTo': defineLiveOption(
     z.array(z.string()).nullable(),
     null,
     "Other institutions that may store this institution's user data (whatever the home node) and the replicas that this node sends. The repository is always allowed. null: all.",
   ),
-  'hosting.institutions': liveOption(
+  'hosting.institutions': defineLiveOption(
     z.array(z.string().max(200)).max(1000).nullable(),
     null,
     'Names of other institutions whose users may have their home at this node. null: all.',
   ),
-  'hosting.quotaBytes': liveOption(
+  'hosting.quotaBytes': defineLiveOption(
     z.number().int().nonnegative().nullable(),
     null,
     'Disk quota in bytes for each user of another institution who is hosted on this node. A lower quota from that institution still applies. null: only that quota applies.',
   ),
-  'network.onTerminate': liveOption(
+  'network.onTerminate': defineLiveOption(
     z.enum(['away', 'drain']).nullable(),
     null,
     'What SIGTERM does in a network. "away": stop temporarily, as for a reboot. "drain": hand over all users and data first,\nhowever long that takes. null: "away", or "drain" if the data folder predates this option.',
   ),
-  'network.gameDay': option(
+  'network.gameDay': defineOption(
     z.boolean(),
     false,
     "For test networks only: lets the coordinator's operator kill this node or disconnect it temporarily.",
   ),
-  'network.awayMinutes': liveOption(
+  'network.awayMinutes': defineLiveOption(
     z
       .number()
       .positive()
@@ -504,7 +512,7 @@ export const NODE_OPTIONS = {
     20,
     "Default expected downtime of a temporary stop, in minutes. Other nodes keep counting this node's copies for that long.",
   ),
-  'drain.deadlineMinutes': liveOption(
+  'drain.deadlineMinutes': defineLiveOption(
     z.number().positive(),
     24 * 60,
     'Minutes after which an unfinished drain reports the data that is not yet safe.',

@@ -8,7 +8,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
-import { inTime } from '../protocol/runtime/text/amounts.js';
+import { formatDuration } from '../protocol/runtime/text/amounts.js';
 import { LEFTOVERS, runStage } from './support/stages/run-stage.js';
 import { NOT_ALLOWED, type StageCount } from './support/stages/stage-count.js';
 import { GROUPS, listStages, type Stage, selectStages } from './support/stages/stages.js';
@@ -66,7 +66,7 @@ async function run(stage: Stage, isVerbose: boolean): Promise<void> {
   const elapsed = () => `${Math.round((performance.now() - startedAt) / 1000)} s`;
   const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * patience * 60_000, endsAt - startedAt));
   const late = new AbortController();
-  const deadline = setTimeout(() => late.abort(`not done after ${inTime(limitMs)}`), limitMs);
+  const deadline = setTimeout(() => late.abort(`not done after ${formatDuration(limitMs)}`), limitMs);
   let files = 0;
   const progress = setInterval(() => {
     const line = `      ${stage.name}: running for ${elapsed()}${files > 0 ? `, ${files} files done` : ''}`;

@@ -6,7 +6,7 @@ import { isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
-import { APART, collectLicenses } from './packages.mjs';
+import { collectLicenses, EXTERNAL_PACKAGES } from './packages.mjs';
 import { withoutLeadingSpreads } from './spreads.mjs';
 
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
@@ -25,7 +25,7 @@ const CHILD_ENTRY_POINTS = [
  * function that code-cache.mjs passes in.
  */
 function adaptForCodeCache(code) {
-  const isExternal = (name) => APART.test(name) || isBuiltin(name);
+  const isExternal = (name) => EXTERNAL_PACKAGES.test(name) || isBuiltin(name);
   return code
     .replace(/^#!.*/, '')
     .replaceAll(/\bimport\("([^"]+)"\)/g, (call, name) => (isExternal(name) ? `importApart("${name}")` : call));
@@ -43,7 +43,7 @@ const bundle = await rolldown({
     ]),
   ),
   platform: 'node',
-  external: APART,
+  external: EXTERNAL_PACKAGES,
   plugins: [{ name: 'for the code cache', renderChunk: adaptForCodeCache }],
 });
 const { output } = await bundle.write({

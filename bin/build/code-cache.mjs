@@ -10,20 +10,20 @@ const folder = import.meta.dirname;
  * Folder of the code caches. V8 validates only its own version, its flags and the source length, so the path includes
  * the Node.js version and architecture, and each file name includes the bundle's hash.
  */
-export const CACHES = join(folder, '../../../.cache/code', `${process.version}-${process.arch}`);
+export const CODE_CACHE_FOLDER = join(folder, '../../../.cache/code', `${process.version}-${process.arch}`);
 
 const requireExternal = createRequire(import.meta.url);
 const modules = new Map();
 
-export function scriptOf(name, cachedData) {
+export function compileBundle(name, cachedData) {
   const filename = join(folder, name);
   const source = `(function (exports, require, module, __filename, __dirname, importApart) {${readFileSync(filename, 'utf8')}\n})`;
   return new Script(source, { filename, cachedData });
 }
 
-export function cacheOf(name) {
+export function readCodeCache(name) {
   try {
-    return readFileSync(join(CACHES, name));
+    return readFileSync(join(CODE_CACHE_FOLDER, name));
   } catch {
     // The cache is only an optimisation, so a read error is ignored.
     return undefined;
@@ -36,7 +36,7 @@ export function load(name) {
     modules.set(name, module);
     const require = (id) => (id.startsWith('./') ? load(id.slice(2)) : requireExternal(id));
     try {
-      const run = scriptOf(name, cacheOf(name)).runInThisContext();
+      const run = compileBundle(name, readCodeCache(name)).runInThisContext();
       run(
         module.exports,
         Object.assign(require, requireExternal),
@@ -57,10 +57,10 @@ export function load(name) {
 /** Writes a bundle's code cache at build time. Compiles every function eagerly instead of on its first call. */
 export function writeCache(name, setFlags) {
   setFlags('--no-lazy');
-  const script = scriptOf(name);
+  const script = compileBundle(name);
   // Restore the default first: a cache is valid only for the V8 flags that were set when it was created.
   setFlags('--lazy');
-  mkdirSync(CACHES, { recursive: true });
-  writeFileSync(join(CACHES, `${name}.new`), script.createCachedData(), { flush: true });
-  renameSync(join(CACHES, `${name}.new`), join(CACHES, name));
+  mkdirSync(CODE_CACHE_FOLDER, { recursive: true });
+  writeFileSync(join(CODE_CACHE_FOLDER, `${name}.new`), script.createCachedData(), { flush: true });
+  renameSync(join(CODE_CACHE_FOLDER, `${name}.new`), join(CODE_CACHE_FOLDER, name));
 }

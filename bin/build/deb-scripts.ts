@@ -4,17 +4,22 @@
  * honour DPKG_ROOT.
  */
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
-import { JOB_GROUPS_FROM_SYSTEMD, placesOf, programOf, usualService } from '../install/service-files.js';
+import {
+  getProgramName,
+  getServiceDefaults,
+  getServiceFilePaths,
+  JOB_CGROUPS_SYSTEMD_MIN,
+} from '../install/service-files.js';
 
-export const KINDS: readonly FolderKind[] = ['node', 'coordinator'];
-export const HOME = '/usr/lib/distributed-galaxy';
+export const PACKAGED_PROGRAM_KINDS: readonly FolderKind[] = ['node', 'coordinator'];
+export const DEB_INSTALL_FOLDER = '/usr/lib/distributed-galaxy';
 /**
  * Path of the systemd drop-in for job cgroups. The package links it into the node's unit if systemd is recent enough.
  */
-export const JOB_GROUPS_FILE = `${HOME}/job-groups.conf`;
+export const JOB_CGROUPS_DROP_IN_PATH = `${DEB_INSTALL_FOLDER}/job-groups.conf`;
 
-const UNITS = KINDS.map((kind) => `${programOf(kind)}.service`).join(' ');
-const LINK = placesOf('node', 'package').jobGroups;
+const UNITS = PACKAGED_PROGRAM_KINDS.map((kind) => `${getProgramName(kind)}.service`).join(' ');
+const LINK = getServiceFilePaths('node', 'package').jobGroups;
 const HEAD = `#!/bin/sh
 set -e
 has_systemd() { [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; }
@@ -25,7 +30,7 @@ has_systemd() { [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; }
  * a command because SIGTERM drains a 0.1.0 node, or one whose data folder or options request that. Version 0.1.0 has
  * only `stop`, not `away`.
  */
-export const END_NODE = `end_node() {
+export const STOP_NODE_SHELL_FUNCTION = `end_node() {
   systemctl is-active --quiet galaxy-node.service || return 1
   [ ! -x "$2" ] || "$2" galaxy-node.service stop || [ $? = 104 ] || return 1
   if timeout 150 "$1" away 2>/dev/null || timeout 30 "$1" stop; then
@@ -40,12 +45,12 @@ export const END_NODE = `end_node() {
 `;
 const CALL_STOP_NODE = 'end_node /usr/bin/galaxy-node /usr/sbin/policy-rc.d';
 
-const makeServices = KINDS.map((kind) => {
-  const { user, folder } = usualService(kind);
-  return `make_service ${placesOf(kind, 'package').user} ${user} ${folder}`;
+const makeServices = PACKAGED_PROGRAM_KINDS.map((kind) => {
+  const { user, folder } = getServiceDefaults(kind);
+  return `make_service ${getServiceFilePaths(kind, 'package').user} ${user} ${folder}`;
 });
 
-const postinst = `${HEAD}${END_NODE}
+const postinst = `${HEAD}${STOP_NODE_SHELL_FUNCTION}
 make_service() {
   systemd-sysusers \${DPKG_ROOT:+"--root=$DPKG_ROOT"} "$DPKG_ROOT$1"
   # An existing folder keeps its owner.
@@ -57,9 +62,9 @@ make_service() {
 [ "$1" = configure ] || exit 0
 ${makeServices.join('\n')}
 version=$(systemctl --version 2>/dev/null | sed -n '1s/^systemd \\([0-9]*\\).*/\\1/p')
-if [ "\${version:-0}" -ge ${JOB_GROUPS_FROM_SYSTEMD} ]; then
+if [ "\${version:-0}" -ge ${JOB_CGROUPS_SYSTEMD_MIN} ]; then
   mkdir -p "$(dirname "$DPKG_ROOT${LINK}")"
-  ln -sf ${JOB_GROUPS_FILE} "$DPKG_ROOT${LINK}"
+  ln -sf ${JOB_CGROUPS_DROP_IN_PATH} "$DPKG_ROOT${LINK}"
 fi
 if has_systemd; then
   # Only report service failures: they must not leave the package half installed.
@@ -77,7 +82,7 @@ if [ -z "$2" ]; then
 fi
 `;
 
-const prerm = `${HEAD}${END_NODE}
+const prerm = `${HEAD}${STOP_NODE_SHELL_FUNCTION}
 [ "$1" = remove ] || exit 0
 if has_systemd; then
   ${CALL_STOP_NODE} || true
@@ -93,7 +98,7 @@ if [ "$1" = purge ]; then
     # A unit of that name in /etc belongs to the administrator.
     [ -e "$DPKG_ROOT/etc/systemd/system/$unit" ] || rm -f "$DPKG_ROOT/etc/systemd/system/multi-user.target.wants/$unit"
   done
-  for folder in ${KINDS.map((kind) => usualService(kind).folder).join(' ')}; do
+  for folder in ${PACKAGED_PROGRAM_KINDS.map((kind) => getServiceDefaults(kind).folder).join(' ')}; do
     [ ! -d "$DPKG_ROOT$folder" ] || rmdir "$DPKG_ROOT$folder" 2>/dev/null || echo "The data in $folder was kept."
   done
 fi

@@ -32,22 +32,27 @@ import {
 import { writeDurably } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { SHELLS } from '../cli/help/completion.js';
-import { oneLineErrors, printResult } from '../cli/options.js';
+import { COMPLETION_SHELLS } from '../cli/help/completion.js';
+import { printResult, useOneLineUsageErrors } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { fetchGeoDatabase, geoFolder } from '../coordinator-commands/geo-asset.js';
-import { writeFile } from '../install/service.js';
+import { fetchGeoDatabase, getGeoDatabaseFolder } from '../coordinator-commands/geo-asset.js';
+import { writeServiceFile } from '../install/service.js';
 import {
-  environmentText,
-  JOB_GROUPS,
-  placesOf,
-  programOf,
-  unitText,
-  userText,
-  usualService,
+  getProgramName,
+  getServiceDefaults,
+  getServiceFilePaths,
+  JOB_CGROUPS_DROP_IN,
+  renderEnvironmentFile,
+  renderSystemdUnit,
+  renderSysusersEntry,
 } from '../install/service-files.js';
-import { run } from '../install/system.js';
-import { HOME, JOB_GROUPS_FILE, KINDS, MAINTAINER_SCRIPTS } from './deb-scripts.js';
+import { runSystemCommand } from '../install/system.js';
+import {
+  DEB_INSTALL_FOLDER,
+  JOB_CGROUPS_DROP_IN_PATH,
+  MAINTAINER_SCRIPTS,
+  PACKAGED_PROGRAM_KINDS,
+} from './deb-scripts.js';
 
 const debErrors = defineErrors('deb', {
   'not-as-locked': {
@@ -85,7 +90,7 @@ const manifest = z
 const DOCUMENTS = `/usr/share/doc/${manifest.name}`;
 
 async function build(flags: Flags): Promise<string> {
-  const architecture = run(['dpkg', '--print-architecture']).trim();
+  const architecture = runSystemCommand(['dpkg', '--print-architecture']).trim();
   // dpkg sorts a pre-release before its release only if the separator is a tilde.
   const version = `${manifest.version.replace('-', '~')}-${flags.revision}`;
   const file = resolve(flags.output, `${manifest.name}_${version}_${architecture}.deb`);
@@ -99,7 +104,7 @@ async function build(flags: Flags): Promise<string> {
     addControl(stage, { ...flags, architecture, version });
     mkdirSync(dirname(file), { recursive: true });
     const compression = flags.fast ? ['-Zgzip', '-z1'] : ['-Zxz'];
-    run(['dpkg-deb', '--root-owner-group', ...compression, '--build', stage, file], { timeout: BUILD_MS });
+    runSystemCommand(['dpkg-deb', '--root-owner-group', ...compression, '--build', stage, file], { timeout: BUILD_MS });
     return file;
   } finally {
     rmSync(stage, { recursive: true, force: true });
@@ -117,13 +122,15 @@ function link(stage: string, path: string, target: string): void {
 
 function addNode(stage: string): void {
   const path = process.execPath;
-  const foreign = run(['ldd', path]).match(/\blib(?!(?:c|m|dl|rt|pthread|gcc_s|stdc\+\+|atomic)\.)[\w+-]+\.so/);
+  const foreign = runSystemCommand(['ldd', path]).match(
+    /\blib(?!(?:c|m|dl|rt|pthread|gcc_s|stdc\+\+|atomic)\.)[\w+-]+\.so/,
+  );
   if (foreign) throw debErrors('node-not-portable', { path, reason: `it needs ${foreign[0]}` });
   const license = ['../LICENSE', '../share/doc/nodejs/LICENSE', '../share/doc/nodejs/copyright']
     .map((name) => join(dirname(path), name))
     .find((name) => existsSync(name));
   if (license === undefined) throw debErrors('node-not-portable', { path, reason: 'its licence file was not found' });
-  copy(path, join(stage, HOME, 'runtime/node'));
+  copy(path, join(stage, DEB_INSTALL_FOLDER, 'runtime/node'));
   copy(license, join(stage, DOCUMENTS, 'LICENSE.node'));
 }
 
@@ -131,10 +138,10 @@ function addNode(stage: string): void {
 function addProgram(stage: string): void {
   const packed = z.object({ files: z.array(z.object({ path: z.string() })) });
   const packOutput: unknown = JSON.parse(
-    run(['npm', 'pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: source, timeout: BUILD_MS }),
+    runSystemCommand(['npm', 'pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: source, timeout: BUILD_MS }),
   );
   for (const { path } of packed.parse(Object.values(packOutput ?? {})[0]).files) {
-    if (!EXCLUDED_FILES.test(path)) copy(join(source, path), join(stage, HOME, path));
+    if (!EXCLUDED_FILES.test(path)) copy(join(source, path), join(stage, DEB_INSTALL_FOLDER, path));
   }
   const locked = z.object({ version: z.string(), dev: z.boolean().optional(), optional: z.boolean().optional() });
   const lock = z.object({ packages: z.record(z.string(), locked) }).parse(readJson(join(source, 'package-lock.json')));
@@ -145,42 +152,43 @@ function addProgram(stage: string): void {
       ? z.object({ version: z.string() }).parse(readJson(manifestFile)).version
       : 'missing';
     if (found !== version) throw debErrors('not-as-locked', { path, found, version });
-    copy(join(source, path), join(stage, HOME, path));
+    copy(join(source, path), join(stage, DEB_INSTALL_FOLDER, path));
   }
-  link(stage, `${DOCUMENTS}/docs`, `${HOME}/docs`);
+  link(stage, `${DOCUMENTS}/docs`, `${DEB_INSTALL_FOLDER}/docs`);
   const terms = ['LICENSE', 'NOTICE'].map((name) => readFileSync(join(source, name), 'utf8'));
-  writeFile(stage, { path: `${DOCUMENTS}/copyright`, text: terms.join('\n\n'), mode: 0o644 });
+  writeServiceFile(stage, { path: `${DOCUMENTS}/copyright`, text: terms.join('\n\n'), mode: 0o644 });
 }
 
 /** Stages the web client and other downloaded assets, because the target machine may lack npm or internet access. */
 async function addClient(stage: string): Promise<void> {
   await fetchClient({ folder: clientFolder() });
   await fetchVisualizations({ folder: visualizationsFolder() });
-  await fetchGeoDatabase(geoFolder());
+  await fetchGeoDatabase(getGeoDatabaseFolder());
   const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(visualizationsFolder(), pin));
-  for (const folder of [clientFolder(), geoFolder(), ...visualizations]) {
-    if (existsSync(folder)) copy(folder, join(stage, HOME, relative(source, folder)));
+  for (const folder of [clientFolder(), getGeoDatabaseFolder(), ...visualizations]) {
+    if (existsSync(folder)) copy(folder, join(stage, DEB_INSTALL_FOLDER, relative(source, folder)));
   }
 }
 
 function addServices(stage: string, { systemNode }: Flags): void {
-  const put = (path: string, text: string, mode = 0o644) => writeFile(stage, { path, text, mode });
-  put(JOB_GROUPS_FILE, JOB_GROUPS);
-  for (const kind of KINDS) {
-    const program = programOf(kind);
-    const paths = placesOf(kind, 'package');
-    const service = { ...usualService(kind), command: [`/usr/bin/${program}`] };
+  const put = (path: string, text: string, mode = 0o644) => writeServiceFile(stage, { path, text, mode });
+  put(JOB_CGROUPS_DROP_IN_PATH, JOB_CGROUPS_DROP_IN);
+  for (const kind of PACKAGED_PROGRAM_KINDS) {
+    const program = getProgramName(kind);
+    const paths = getServiceFilePaths(kind, 'package');
+    const service = { ...getServiceDefaults(kind), command: [`/usr/bin/${program}`] };
     const node = systemNode ? '/usr/bin/node' : '"$home/runtime/node"';
     // When invoked through a name without ".js", the program prints that name in its messages.
-    link(stage, `${HOME}/runtime/${program}`, `${HOME}/dist/bin/${program}.js`);
-    const home = `home=$(dirname "$(readlink -f "$0")")/${relative('/usr/bin', HOME)}`;
+    link(stage, `${DEB_INSTALL_FOLDER}/runtime/${program}`, `${DEB_INSTALL_FOLDER}/dist/bin/${program}.js`);
+    const home = `home=$(dirname "$(readlink -f "$0")")/${relative('/usr/bin', DEB_INSTALL_FOLDER)}`;
     put(`/usr/bin/${program}`, `#!/bin/sh\n${home}\nexec ${node} "$home/runtime/${program}" "$@"\n`, 0o755);
-    put(paths.unit, unitText(service));
-    put(paths.user, userText(service));
-    put(paths.environment, environmentText(kind), 0o600);
+    put(paths.unit, renderSystemdUnit(service));
+    put(paths.user, renderSysusersEntry(service));
+    put(paths.environment, renderEnvironmentFile(kind), 0o600);
     // Run the staged copy, which also verifies that the staged files are complete.
-    const runStaged = (...args: string[]) => run([process.execPath, join(stage, HOME, 'runtime', program), ...args]);
-    for (const shell of SHELLS) put(paths.completion[shell], runStaged('completion', shell));
+    const runStaged = (...args: string[]) =>
+      runSystemCommand([process.execPath, join(stage, DEB_INSTALL_FOLDER, 'runtime', program), ...args]);
+    for (const shell of COMPLETION_SHELLS) put(paths.completion[shell], runStaged('completion', shell));
     const manual = join(stage, `${paths.manual}.gz`);
     mkdirSync(dirname(manual), { recursive: true });
     writeDurably(dirname(manual), `${program}.1.gz`, gzipSync(runStaged('manual'), { level: 9 }), 0o644);
@@ -188,7 +196,7 @@ function addServices(stage: string, { systemNode }: Flags): void {
 }
 
 function addControl(stage: string, info: Flags & { architecture: string; version: string }): void {
-  const settings = KINDS.map((kind) => placesOf(kind, 'package').environment);
+  const settings = PACKAGED_PROGRAM_KINDS.map((kind) => getServiceFilePaths(kind, 'package').environment);
   const sums: string[] = [];
   let kibibytes = 0;
   chmodSync(stage, 0o755);
@@ -217,14 +225,15 @@ Description: peer-to-peer network of Galaxy nodes
  galaxy-node runs a complete Galaxy server, standalone or in a network of institutions.
  galaxy-coordinator runs the registry and repository of such a network.
 `;
-  const put = (name: string, text: string, mode = 0o644) => writeFile(stage, { path: `DEBIAN/${name}`, text, mode });
+  const put = (name: string, text: string, mode = 0o644) =>
+    writeServiceFile(stage, { path: `DEBIAN/${name}`, text, mode });
   put('control', control);
   put('conffiles', `${settings.join('\n')}\n`);
   put('md5sums', sums.sort().join(''));
   for (const [name, text] of Object.entries(MAINTAINER_SCRIPTS)) put(name, text, 0o755);
 }
 
-await oneLineErrors(new Command('npm run package:deb --'))
+await useOneLineUsageErrors(new Command('npm run package:deb --'))
   .description('Build the Debian package.')
   .option('--output <folder>', 'folder to write the package to', '.')
   .option('--revision <revision>', 'Debian revision; a higher revision upgrades the same version', '1')

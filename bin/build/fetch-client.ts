@@ -6,8 +6,8 @@
 import { clientFolder, fetchClient } from '../../node/remote/assets/client-asset.js';
 import { fetchVisualizations, visualizationsFolder } from '../../node/remote/assets/visualization-assets.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { progressBar } from '../cli/progress.js';
-import { fetchGeoDatabase, geoFolder } from '../coordinator-commands/geo-asset.js';
+import { createProgressBar } from '../cli/progress.js';
+import { fetchGeoDatabase, getGeoDatabaseFolder } from '../coordinator-commands/geo-asset.js';
 
 const STEP_LABELS = {
   fetch: 'downloading the Galaxy web client from npm (13 MB)',
@@ -15,7 +15,7 @@ const STEP_LABELS = {
   unpack: 'unpacking the Galaxy web client',
 } as const;
 
-const bar = progressBar('Galaxy web client');
+const bar = createProgressBar('Galaxy web client');
 try {
   const result = await fetchClient({
     folder: clientFolder(),
@@ -36,7 +36,7 @@ try {
   process.stderr.write(`${describeError(error)}\n`);
 }
 try {
-  await fetchGeoDatabase(geoFolder(), { deadlineMs: 60_000 });
+  await fetchGeoDatabase(getGeoDatabaseFolder(), { deadlineMs: 60_000 });
   process.stderr.write('The location database is installed (IP Geolocation by DB-IP, https://db-ip.com).\n');
 } catch (error) {
   process.stderr.write(`${describeError(error)}\n`);

@@ -1,6 +1,6 @@
 // Bundles third-party libraries into dist/node_modules for the npm package. Embedding programs import our compiled
 // modules, which need libraries that npm does not install with the package. The libraries share chunks, so each is
-// included once. In a clone the folder exists only during packing. See docs/decisions/039-installing.md.
+// included once. In a clone the folder exists only during packing. See docs/design/decisions/039-installing.md.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
@@ -19,11 +19,11 @@ if (!process.argv.includes('--remove')) await build();
 
 async function build() {
   const { rolldown } = await import('rolldown');
-  const { APART, collectLicenses } = await import('./packages.mjs');
+  const { EXTERNAL_PACKAGES, collectLicenses } = await import('./packages.mjs');
   const sources = new Map();
   const input = {};
   const manifests = new Map([[CHUNKS, {}]]);
-  for (const specifier of importedLibraries().filter((one) => !APART.test(one))) {
+  for (const specifier of importedLibraries().filter((one) => !EXTERNAL_PACKAGES.test(one))) {
     const [, name, subpath] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier);
     const file = `index${subpath.replace(/\W/g, '-')}`;
     const id = join(root, `library-${sources.size}.mjs`);
@@ -34,7 +34,13 @@ async function build() {
     manifests.set(name, { ...manifests.get(name), [`.${subpath}`]: `./${file}.js` });
   }
   const entries = { name: 'entries', resolveId: (id) => (sources.has(id) ? id : null), load: (id) => sources.get(id) };
-  const bundle = await rolldown({ cwd: root, input, platform: 'node', external: APART, plugins: [entries] });
+  const bundle = await rolldown({
+    cwd: root,
+    input,
+    platform: 'node',
+    external: EXTERNAL_PACKAGES,
+    plugins: [entries],
+  });
   const { output } = await bundle.write({
     dir: folder,
     format: 'esm',

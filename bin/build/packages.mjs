@@ -7,7 +7,7 @@ import { join } from 'node:path';
  * Matches packages that are not bundled, because they have native code or load their own files at run time. These are
  * the `dependencies` of package.json.
  */
-export const APART =
+export const EXTERNAL_PACKAGES =
   /^(@duckdb\/node-bindings|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 
 /** Returns the licence texts of all packages in the chunks, which must be distributed with the bundle. */

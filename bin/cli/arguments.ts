@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander';
 
 /** Parses an integer of at least 1. */
-export function wholeNumber(text: string): number {
+export function parsePositiveIntegerFlag(text: string): number {
   const value = Number(text);
   if (!Number.isInteger(value) || value < 1) throw new InvalidArgumentError('It must be a whole number above 0.');
   return value;
@@ -11,7 +11,7 @@ export function wholeNumber(text: string): number {
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Parses a duration such as `90s`, `20m`, `2h` or `1d` into milliseconds. */
-export function lengthOfTime(text: string): number {
+export function parseDurationFlag(text: string): number {
   const match = /^(\d+(?:\.\d+)?)([smhd])$/.exec(text.trim());
   const ms = match === null ? 0 : Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS];
   if (ms < 1000) throw new InvalidArgumentError('It must be a duration, for example 20m, 90s or 2h.');
@@ -19,6 +19,6 @@ export function lengthOfTime(text: string): number {
 }
 
 /** Appends a value to those already given for a repeatable flag. The flag's default must be an empty list. */
-export function collected(text: string, all: readonly string[]): string[] {
+export function collectRepeatedFlag(text: string, all: readonly string[]): string[] {
   return [...all, text];
 }

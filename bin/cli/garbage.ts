@@ -5,6 +5,6 @@ import { setFlagsFromString } from 'node:v8';
  * so under load V8 would put request garbage in the old generation until a major collection (decision 055). Call this
  * after the program's code is loaded, because V8 rejects code caches once a flag has changed.
  */
-export function keepGarbageYoung(): void {
+export function disableV8Pretenuring(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
 }

@@ -3,22 +3,22 @@ import { existsSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import type { Command } from 'commander';
 import {
+  type ConfigReadResult,
   type ConfigSources,
-  checkedValue,
   describeOption,
-  environmentName,
-  fromText,
   loadConfig,
   type OptionSpec,
   type OptionSpecs,
   type OptionValues,
-  type ReadConfig,
+  parseOptionText,
   readConfig,
   renderConfig,
+  toEnvironmentVariableName,
+  validateOptionValue,
 } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { collected } from './arguments.js';
+import { collectRepeatedFlag } from './arguments.js';
 
 const flagErrors = defineErrors('flags', {
   'bad-set': {
@@ -43,7 +43,7 @@ export interface CommonFlags {
 }
 
 /** Resolves a command's flags to the program's options and data folder. */
-export type OptionsOf<T> = (flags: CommonFlags) => { options: T; folder: string };
+export type OptionsResolver<T> = (flags: CommonFlags) => { options: T; folder: string };
 
 export interface OptionSource<T extends OptionSpecs> {
   specs: T;
@@ -61,7 +61,7 @@ const EXIT_CODES = `Exit codes:
   143  interrupted by SIGTERM`;
 
 /** Makes commander print usage errors on one line, like all other errors. Call this before adding subcommands. */
-export function oneLineErrors(program: Command): Command {
+export function useOneLineUsageErrors(program: Command): Command {
   return program
     .addHelpText('afterAll', ({ command }) => (command === program ? EXIT_CODES : ''))
     .configureOutput({
@@ -78,15 +78,15 @@ export function oneLineErrors(program: Command): Command {
     });
 }
 
-export function dataFlags(command: Command): Command {
+export function addCommonFlags(command: Command): Command {
   return command
     .option('--data <folder>', 'the data folder')
     .option('--config <file>', 'the configuration file (default: the one in the data folder)')
-    .option('--set <option=value>', 'set any option; may be repeated', collected, [])
+    .option('--set <option=value>', 'set any option; may be repeated', collectRepeatedFlag, [])
     .option('--json', 'print one JSON object for scripts');
 }
 
-export interface FoundOptions<T extends OptionSpecs> {
+export interface LoadedOptions<T extends OptionSpecs> {
   options: OptionValues<T>;
   folder: string;
   configFile: string | undefined;
@@ -98,19 +98,19 @@ export interface FoundOptions<T extends OptionSpecs> {
  * Locates and reads the options. The data folder is resolved first, from the flag, environment, file or default.
  * Invalid flags and environment variables throw; errors in the file are returned in `problems`.
  */
-export function findOptions<T extends OptionSpecs>(
+export function resolveOptionsWithProblems<T extends OptionSpecs>(
   source: OptionSource<T>,
   flags: CommonFlags,
-): ReadConfig<T> & Omit<FoundOptions<T>, 'options'> & { fileToWrite: string } {
+): ConfigReadResult<T> & Omit<LoadedOptions<T>, 'options'> & { fileToWrite: string } {
   const spec = source.specs.dataFolder as OptionSpec;
-  const named = flags.data ?? process.env[environmentName(source.prefix, 'dataFolder')];
+  const named = flags.data ?? process.env[toEnvironmentVariableName(source.prefix, 'dataFolder')];
   if (source.kind) DataFolder.refuseOtherKind(named ?? String(spec.default), source.kind);
   const defaultFile = join(named ?? String(spec.default), source.configName);
   const configFile = flags.config ?? (existsSync(defaultFile) ? defaultFile : undefined);
   const overFile = {
     environment: process.env,
     environmentPrefix: source.prefix,
-    flags: { ...setFlags(source, flags), ...omitUnset(flags.overrides), ...omitUnset({ dataFolder: flags.data }) },
+    flags: { ...parseSetFlags(source, flags), ...omitUnset(flags.overrides), ...omitUnset({ dataFolder: flags.data }) },
   };
   loadConfig(source.specs, overFile);
   const read = readConfig(source.specs, { ...overFile, ...(configFile === undefined ? {} : { file: configFile }) });
@@ -123,8 +123,8 @@ export function findOptions<T extends OptionSpecs>(
  * Reads the options for a command. While the server is running, an error in the configuration file is only a warning,
  * so that the operator can still query or stop the server.
  */
-export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): FoundOptions<T> {
-  const { values: options, folder, configFile, sources, problems } = findOptions(source, flags);
+export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): LoadedOptions<T> {
+  const { values: options, folder, configFile, sources, problems } = resolveOptionsWithProblems(source, flags);
   const [problem] = problems;
   if (problem !== undefined) {
     if (problem.code === 'config/unreadable' || DataFolder.running(folder) === undefined) throw problem;
@@ -134,8 +134,8 @@ export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flag
 }
 
 /** Reads the options and throws on the first configuration error, even if the server is running. */
-export function readValidOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): FoundOptions<T> {
-  const { values: options, folder, configFile, sources, problems } = findOptions(source, flags);
+export function readValidOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): LoadedOptions<T> {
+  const { values: options, folder, configFile, sources, problems } = resolveOptionsWithProblems(source, flags);
   if (problems[0] !== undefined) throw problems[0];
   return { options, folder, configFile, sources };
 }
@@ -151,7 +151,7 @@ export function renderOptions<T extends OptionSpecs>(
   values?: OptionValues<T>,
 ): string {
   if (values) return renderConfig(source.specs, values);
-  const explicit: Record<string, unknown> = { ...setFlags(source, flags), ...omitUnset(overrides) };
+  const explicit: Record<string, unknown> = { ...parseSetFlags(source, flags), ...omitUnset(overrides) };
   const lines = ['# Remove the # before an option to change it. Then run `config reload`.', ''];
   for (const [name, spec] of Object.entries(source.specs)) {
     if (name === 'dataFolder') continue;
@@ -167,12 +167,12 @@ export function renderOptions<T extends OptionSpecs>(
 
 /**
  * Parses and validates an option value from the command line.
- * @throws `flags/secret`, and the errors of `checkedValue`
+ * @throws `flags/secret`, and the errors of `validateOptionValue`
  */
-export function optionValue<T extends OptionSpecs>(source: OptionSource<T>, name: string, text: string): unknown {
+export function parseOptionValue<T extends OptionSpecs>(source: OptionSource<T>, name: string, text: string): unknown {
   const spec = getNonSecretSpec(source, name);
-  const value = spec ? fromText(spec, text) : text;
-  checkedValue(source.specs, name, value, 'the command line');
+  const value = spec ? parseOptionText(spec, text) : text;
+  validateOptionValue(source.specs, name, value, 'the command line');
   return value;
 }
 
@@ -185,14 +185,17 @@ function omitUnset(flags: Record<string, unknown> = {}): Record<string, unknown>
  * Parses the options given with --set.
  * @throws `flags/bad-set`, `flags/secret`
  */
-export function setFlags<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): Record<string, unknown> {
+export function parseSetFlags<T extends OptionSpecs>(
+  source: OptionSource<T>,
+  flags: CommonFlags,
+): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   for (const text of flags.set ?? []) {
     const at = text.indexOf('=');
     if (at <= 0) throw flagErrors('bad-set', { text });
     const name = text.slice(0, at);
     const spec = getNonSecretSpec(source, name);
-    values[name] = spec ? fromText(spec, text.slice(at + 1)) : text.slice(at + 1);
+    values[name] = spec ? parseOptionText(spec, text.slice(at + 1)) : text.slice(at + 1);
   }
   return values;
 }
@@ -204,13 +207,13 @@ export function setFlags<T extends OptionSpecs>(source: OptionSource<T>, flags: 
 function getNonSecretSpec<T extends OptionSpecs>(source: OptionSource<T>, name: string): OptionSpec | undefined {
   const spec = Object.hasOwn(source.specs, name) ? source.specs[name] : undefined;
   if (spec?.secret) {
-    throw flagErrors('secret', { option: name, variable: environmentName(source.prefix, name) });
+    throw flagErrors('secret', { option: name, variable: toEnvironmentVariableName(source.prefix, name) });
   }
   return spec;
 }
 
 /** Returns the command that invokes this program, for use in hints. In a clone the program is not on the PATH. */
-export function commandName(program: string): string {
+export function getInvocationCommand(program: string): string {
   const script = process.argv[1] ?? program;
   return script.endsWith('.js') ? `node ${relative(process.cwd(), script)}` : program;
 }

@@ -3,8 +3,8 @@
  * unit `bytes` shows a transfer rate, and `steps` shows the elapsed time. Both estimate the remaining time.
  */
 import cliProgress from 'cli-progress';
-import { Pace } from '../../protocol/runtime/pace.js';
-import { inBytes, inTime } from '../../protocol/runtime/text/amounts.js';
+import { ProgressRateMeter } from '../../protocol/runtime/rate-meter.js';
+import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';
 
 export type ProgressUnit = 'bytes' | 'steps';
 
@@ -19,7 +19,7 @@ export interface ProgressOutput {
   isTTY?: boolean;
 }
 
-export function progressBar(title: string, unit: ProgressUnit = 'bytes', output?: ProgressOutput): ProgressBar {
+export function createProgressBar(title: string, unit: ProgressUnit = 'bytes', output?: ProgressOutput): ProgressBar {
   return process.stderr.isTTY && output === undefined
     ? new TerminalBar(title, unit)
     : new PlainLines(title, unit, output ?? process.stderr);
@@ -29,8 +29,8 @@ const SHOW_ELAPSED_AFTER_MS = 1000;
 const PLAIN_EVERY_MS = 5000;
 
 /** Formats progress as text: amount done, rate and estimated remaining time. */
-export class ProgressText {
-  private readonly pace = new Pace();
+export class ProgressFormatter {
+  private readonly pace = new ProgressRateMeter();
   private startedAt: number | undefined;
 
   /** Records a progress sample and returns its text. `at` is a monotonic time in milliseconds. */
@@ -40,18 +40,18 @@ export class ProgressText {
     const rate = this.pace.perSecond();
     const parts =
       unit === 'bytes'
-        ? [`${inBytes(done)} of ${total > 0 ? inBytes(total) : '?'}`]
+        ? [`${formatBytes(done)} of ${total > 0 ? formatBytes(total) : '?'}`]
         : [total > 0 && done >= total ? 'done' : `step ${done + 1} of ${total > 0 ? total : '?'}`];
-    if (unit === 'bytes' && rate !== undefined) parts.push(`${inBytes(rate)}/s`);
+    if (unit === 'bytes' && rate !== undefined) parts.push(`${formatBytes(rate)}/s`);
     if (unit === 'steps' && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS)
-      parts.push(`${inTime(at - this.startedAt)} so far`);
-    if (rate !== undefined && total > done) parts.push(`about ${inTime(((total - done) * 1000) / rate)} left`);
+      parts.push(`${formatDuration(at - this.startedAt)} so far`);
+    if (rate !== undefined && total > done) parts.push(`about ${formatDuration(((total - done) * 1000) / rate)} left`);
     return parts.join(', ');
   }
 }
 
 class TerminalBar implements ProgressBar {
-  private readonly text = new ProgressText();
+  private readonly text = new ProgressFormatter();
   private readonly bar: cliProgress.SingleBar;
   private started = false;
 
@@ -88,7 +88,7 @@ class TerminalBar implements ProgressBar {
 }
 
 class PlainLines implements ProgressBar {
-  private readonly text = new ProgressText();
+  private readonly text = new ProgressFormatter();
   private printedAt = Number.NEGATIVE_INFINITY;
   private printed = '';
   private label: string | undefined;

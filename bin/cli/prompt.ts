@@ -6,7 +6,7 @@
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 
 const promptErrors = defineErrors('prompt', {
   'no-terminal': {
@@ -28,7 +28,7 @@ const promptErrors = defineErrors('prompt', {
   empty: { kind: 'bad-request', say: 'The password is empty.', mend: 'Run the command again.' },
 });
 
-export async function askPassword(options: { fromStdin: boolean; confirm: boolean }): Promise<string> {
+export async function promptPassword(options: { fromStdin: boolean; confirm: boolean }): Promise<string> {
   const password = options.fromStdin ? await readFirstLine() : await promptHidden('Password: ');
   if (password === '') throw promptErrors('empty');
   if (!options.fromStdin && options.confirm && (await promptHidden('Again: ')) !== password)
@@ -40,10 +40,10 @@ export async function askPassword(options: { fromStdin: boolean; confirm: boolea
  * Prompts for a yes/no confirmation.
  * @throws `prompt/unconfirmed` if the user declines or there is no terminal
  */
-export async function confirm(question: string, signal: AbortSignal): Promise<void> {
+export async function promptConfirmation(question: string, signal: AbortSignal): Promise<void> {
   if (!process.stdin.isTTY) throw promptErrors('unconfirmed');
   process.stderr.write(`${question} [y/N] `);
-  if (!/^\s*y(?:es)?\s*$/i.test(await orAborted(readFirstLine(), signal))) throw promptErrors('unconfirmed');
+  if (!/^\s*y(?:es)?\s*$/i.test(await raceWithAbortSignal(readFirstLine(), signal))) throw promptErrors('unconfirmed');
 }
 
 async function readFirstLine(): Promise<string> {

@@ -6,13 +6,13 @@
 
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { watchTerminal } from '../../protocol/runtime/hang-up.js';
-import { keepGarbageYoung } from './garbage.js';
+import { createTerminalClosedCheck } from '../../protocol/runtime/hang-up.js';
+import { disableV8Pretenuring } from './garbage.js';
 
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
 const TERMINAL_CLOSE_DELAY_MS = 1000;
 
-export interface Running {
+export interface ServerHandle {
   /** Shuts down gracefully. Called on SIGINT and by the `stop` command. */
   stop(): Promise<void>;
   /** Handles SIGTERM. Defaults to `stop`. */
@@ -48,9 +48,12 @@ export async function runCommand(
 }
 
 /** Runs a server until a signal or command stops it. A signal during startup takes effect once startup completes. */
-export async function runUntilStopped(start: () => Promise<Running>, options: { json?: boolean } = {}): Promise<never> {
-  let started: (running: Running) => void = () => {};
-  const running = new Promise<Running>((resolve) => {
+export async function runUntilStopped(
+  start: () => Promise<ServerHandle>,
+  options: { json?: boolean } = {},
+): Promise<never> {
+  let started: (running: ServerHandle) => void = () => {};
+  const running = new Promise<ServerHandle>((resolve) => {
     started = resolve;
   });
   const receivedSignals = new Set<string>();
@@ -81,7 +84,7 @@ export async function runUntilStopped(start: () => Promise<Running>, options: { 
   } catch (error) {
     return fail(error, options.json ?? false);
   }
-  keepGarbageYoung();
+  disableV8Pretenuring();
   const error = await ended;
   return error ? fail(error, options.json ?? false) : flushAndExit(0);
 }
@@ -91,7 +94,7 @@ export async function runUntilStopped(start: () => Promise<Running>, options: { 
  * its data folder locked and its port in use.
  */
 function onHangUp({ reload, stop }: { reload(): void; stop(): void }): void {
-  const isTerminalGone = watchTerminal();
+  const isTerminalGone = createTerminalClosedCheck();
   let isStopping = false;
   const stopIfGone = () => {
     if (isStopping || !isTerminalGone()) return;

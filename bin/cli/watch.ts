@@ -10,7 +10,7 @@ const UNAVAILABLE_CODES = new Set(['control/not-running', 'control/starting', 'c
  * Polls a server and prints each response. After the first response, an unavailable server is reported and retried, so
  * that watching continues across a restart.
  */
-export async function watch<T extends object>(
+export async function pollAndPrint<T extends object>(
   flags: { json?: boolean },
   query: () => Promise<T>,
   text: (response: T) => string[],

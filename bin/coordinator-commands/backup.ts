@@ -2,12 +2,12 @@
 import type { Command } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { addBackupCommands } from '../shared-commands/backup-commands.js';
-import { optionsOf } from './source.js';
+import { readCoordinatorOptions } from './source.js';
 
 export function addCoordinatorBackupCommands(program: Command): void {
   addBackupCommands(program, {
     kind: 'coordinator',
-    optionsOf,
+    optionsOf: readCoordinatorOptions,
     openBucket: async (options) => {
       const { openBucket } = await import('../../coordinator/repository/bucket.js');
       return openBucket(options, { clock: systemClock, environment: process.env });

@@ -1,21 +1,21 @@
 /** `galaxy-coordinator config …`: showing, setting, reloading and checking the coordinator's options. */
 import type { Command } from 'commander';
-import { type CommonFlags, dataFlags, printResult, readValidOptions } from '../cli/options.js';
+import { addCommonFlags, type CommonFlags, printResult, readValidOptions } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 import { addCommonConfigCommands } from '../shared-commands/config-commands.js';
-import { COORDINATOR_SOURCE } from './source.js';
+import { COORDINATOR_OPTION_SOURCE } from './source.js';
 
 export function addConfigCommands(program: Command): void {
   const example = 'logLevel debug';
-  const config = addCommonConfigCommands(program, { source: COORDINATOR_SOURCE, kind: 'coordinator', example });
-  dataFlags(config.command('validate'))
+  const config = addCommonConfigCommands(program, { source: COORDINATOR_OPTION_SOURCE, kind: 'coordinator', example });
+  addCommonFlags(config.command('validate'))
     .description('Validate the options, the location table and the city database. Exits with 1 on an error.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator config validate\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        const { options } = readValidOptions(COORDINATOR_SOURCE, flags);
-        const { openLocator } = await import('../../coordinator/members/location.js');
-        await openLocator(options);
+        const { options } = readValidOptions(COORDINATOR_OPTION_SOURCE, flags);
+        const { openIpLocator } = await import('../../coordinator/members/location.js');
+        await openIpLocator(options);
         printResult(flags, { valid: true, problems: [] }, () => ['The options are valid.']);
         return 0;
       }, flags),

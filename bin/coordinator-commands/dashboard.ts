@@ -1,23 +1,23 @@
 /** `galaxy-coordinator dashboard`: creates a sign-in link for the operator dashboard, or revokes all its sessions. */
 import type { Command } from 'commander';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { ask } from './source.js';
+import { sendCoordinatorCommand } from './source.js';
 
 export function addDashboardCommands(program: Command): void {
-  dataFlags(program.command('dashboard'))
+  addCommonFlags(program.command('dashboard'))
     .description('Print a sign-in link for the operator dashboard.')
     .option('--sign-out-all', 'revoke all dashboard sessions and unused links instead')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator dashboard\n')
     .action((flags: CommonFlags & { signOutAll?: boolean }) =>
       runCommand(async () => {
         if (flags.signOutAll) {
-          const ended = (await ask(flags, 'dashboard-sign-out', {})) as { sessions: number };
-          printResult(flags, ended, () => [`Signed out ${counted(ended.sessions, 'session')}.`]);
+          const ended = (await sendCoordinatorCommand(flags, 'dashboard-sign-out', {})) as { sessions: number };
+          printResult(flags, ended, () => [`Signed out ${pluralise(ended.sessions, 'session')}.`]);
           return 0;
         }
-        const link = (await ask(flags, 'dashboard-link', {})) as { url: string; expiresAt: number };
+        const link = (await sendCoordinatorCommand(flags, 'dashboard-link', {})) as { url: string; expiresAt: number };
         printResult(flags, link, () => [link.url]);
         if (!flags.json && process.stdout.isTTY) {
           process.stderr.write(

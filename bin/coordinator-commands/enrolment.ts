@@ -6,10 +6,10 @@ import { createReadStream } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { z } from 'zod';
 import { standbyErrors } from '../../protocol/calls/standby.js';
-import type { InForce } from '../../protocol/runtime/config/live-options.js';
-import { reasonText } from '../../protocol/runtime/errors.js';
+import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
+import { getErrorMessage } from '../../protocol/runtime/errors.js';
+import { verifyCoordinatorList } from '../../protocol/trust/coordinator-list.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
-import { checkRoster } from '../../protocol/trust/roster.js';
 
 const CHARS_MAX = 2 ** 20;
 
@@ -23,20 +23,20 @@ const enrolmentFile = z.object({
   options: z.record(z.string(), z.unknown()),
 });
 
-export interface Enrolment {
+export interface StandbyEnrolment {
   key: NodeKey;
   roster: string;
   options: Record<string, unknown>;
 }
 
-export function sharedOptions({ options }: InForce): Enrolment['options'] {
+export function pickNetworkWideOptions({ options }: EffectiveConfig): StandbyEnrolment['options'] {
   const shared = Object.entries(options).filter(
     ([name, { origin }]) => SHARED_OPTIONS.test(name) && origin !== 'default',
   );
   return Object.fromEntries(shared.map(([name, { value }]) => [name, value]));
 }
 
-export function enrolmentText({ key, ...rest }: Enrolment): string {
+export function serializeEnrolment({ key, ...rest }: StandbyEnrolment): string {
   return `${JSON.stringify({ key: Buffer.from(key.seed()).toString('hex'), ...rest })}\n`;
 }
 
@@ -44,12 +44,12 @@ export function enrolmentText({ key, ...rest }: Enrolment): string {
  * Enrols a standby and writes its enrolment file. The file is created first, so a bad path changes nothing.
  * @throws `standby/bad-file`
  */
-export async function writeEnrolment(file: string, enrol: () => Promise<Enrolment>): Promise<void> {
+export async function writeEnrolment(file: string, enrol: () => Promise<StandbyEnrolment>): Promise<void> {
   const handle = await open(file, 'wx', 0o600).catch((cause: unknown) => {
-    throw standbyErrors('bad-file', { file, reason: reasonText(cause) }, { cause });
+    throw standbyErrors('bad-file', { file, reason: getErrorMessage(cause) }, { cause });
   });
   try {
-    await handle.writeFile(enrolmentText(await enrol()));
+    await handle.writeFile(serializeEnrolment(await enrol()));
     await handle.sync();
   } catch (error) {
     await rm(file, { force: true });
@@ -63,7 +63,7 @@ export async function writeEnrolment(file: string, enrol: () => Promise<Enrolmen
  * Reads and verifies an enrolment file. The path `-` means standard input.
  * @throws `standby/bad-file`
  */
-export async function readEnrolment(file: string): Promise<Enrolment> {
+export async function readEnrolment(file: string): Promise<StandbyEnrolment> {
   let text = '';
   try {
     for await (const part of (file === '-' ? process.stdin : createReadStream(file)).setEncoding('utf8')) {
@@ -71,7 +71,7 @@ export async function readEnrolment(file: string): Promise<Enrolment> {
       if (text.length > CHARS_MAX) break;
     }
   } catch (cause) {
-    throw standbyErrors('bad-file', { file, reason: reasonText(cause) }, { cause });
+    throw standbyErrors('bad-file', { file, reason: getErrorMessage(cause) }, { cause });
   }
   try {
     const { key: seed, roster, options } = enrolmentFile.parse(JSON.parse(text));
@@ -79,7 +79,7 @@ export async function readEnrolment(file: string): Promise<Enrolment> {
     return {
       key,
       roster,
-      options: { ...options, networkName: checkRoster(roster, { coordinator: key.peerId }).network },
+      options: { ...options, networkName: verifyCoordinatorList(roster, { coordinator: key.peerId }).network },
     };
   } catch {
     // Omit the parser's message, which could quote the private key.

@@ -1,9 +1,9 @@
 /** `galaxy-coordinator entrance`: the nodes that proxy the requests of every user. */
 import type { Command } from 'commander';
 import type { EntranceRow } from '../../coordinator/app/entrances.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { ask } from './source.js';
+import { sendCoordinatorCommand } from './source.js';
 
 const CHANGES = [
   {
@@ -31,25 +31,25 @@ export function addEntranceCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator entrance list\n');
 
   for (const { name, isApproved, description, result } of CHANGES) {
-    dataFlags(entrance.command(name))
+    addCommonFlags(entrance.command(name))
       .description(description)
       .argument('<node>', "the node's name or PeerId")
       .addHelpText('after', `\nExample:\n  $ galaxy-coordinator entrance ${name} "University of Freiburg"\n`)
       .action((who: string, flags: CommonFlags) =>
         runCommand(async () => {
-          const row = (await ask(flags, 'entrance-set', { who, isApproved })) as EntranceRow;
+          const row = (await sendCoordinatorCommand(flags, 'entrance-set', { who, isApproved })) as EntranceRow;
           printResult(flags, { ...row, isApproved }, () => [`${row.name} ${result.join(' ')}`]);
           return 0;
         }, flags),
       );
   }
 
-  dataFlags(entrance.command('list'))
+  addCommonFlags(entrance.command('list'))
     .description('List the approved entrances.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator entrance list --json\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        const { entrances } = (await ask(flags, 'entrances', {})) as { entrances: EntranceRow[] };
+        const { entrances } = (await sendCoordinatorCommand(flags, 'entrances', {})) as { entrances: EntranceRow[] };
         printResult(flags, { entrances }, () =>
           entrances.length === 0 ? ['No node is an entrance.'] : entrances.map(describe),
         );

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
 import { optionCommands } from '../../protocol/runtime/config/live-options.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
-import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { commandErrors } from './errors.js';
 
 const inviteArgs = z.object({
@@ -35,7 +35,10 @@ const withdrawArgs = z.object({ id: z.string().max(64) });
  * Creates the control socket handlers. A role change (active or standby) replaces the coordinator's services, so each
  * command waits for any change to finish and then looks up the current handler.
  */
-export function handlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
+export function createCoordinatorHandlers(
+  coordinator: Coordinator,
+  finish: () => void,
+): Record<string, ControlHandler> {
   const handlerOf =
     (name: string): ControlHandler =>
     async (...request) => {
@@ -84,7 +87,7 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
 }
 
 function parse<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
-  const { data, problem } = check(schema, args);
+  const { data, problem } = validateWithSchema(schema, args);
   if (problem === undefined) return data;
-  throw commandErrors('bad-arguments', { reason: sentenceOf(problem) });
+  throw commandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
 }

@@ -1,12 +1,12 @@
 /** Formats the output of `galaxy-coordinator invitations`, one row per invitation. */
 import type { OpenInvitation } from '../../coordinator/directory/invitations.js';
-import { columns } from '../cli/columns.js';
+import { formatColumns } from '../cli/columns.js';
 
-export function invitationTable(invitations: readonly OpenInvitation[], now: number): string[] {
+export function formatInvitationTable(invitations: readonly OpenInvitation[], now: number): string[] {
   if (invitations.length === 0)
     return ['There are no invitations. Those that were used or expired over a month ago are not listed.'];
   const rows = invitations.map((one) => [one.id, one.name, formatTime(one.createdAt), formatState(one, now)]);
-  return columns([['id', 'for', 'created', 'state'], ...rows]);
+  return formatColumns([['id', 'for', 'created', 'state'], ...rows]);
 }
 
 function formatState({ usedBy, expiresAt }: OpenInvitation, now: number): string {

@@ -2,14 +2,14 @@
 import type { Command } from 'commander';
 import type { OpenInvitation } from '../../coordinator/directory/invitations.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 import { commandErrors } from './errors.js';
-import { invitationTable } from './invitation-table.js';
-import { ask } from './source.js';
+import { formatInvitationTable } from './invitation-table.js';
+import { sendCoordinatorCommand } from './source.js';
 
 export function addInviteCommands(program: Command): void {
-  dataFlags(program.command('invite'))
+  addCommonFlags(program.command('invite'))
     .description('Print a single-use invitation with which an institution can join the network.')
     .requiredOption('--name <name>', "the institution's name")
     .option('--at <lat,lon>', "the institution's location, used to send users to the nearest node")
@@ -19,7 +19,7 @@ export function addInviteCommands(program: Command): void {
       runCommand(async () => {
         const days = flags.expires === undefined ? null : parseLifetimeDays(flags.expires);
         const args = { name: flags.name, at: flags.at ?? null, days };
-        const invitation = (await ask(flags, 'invite', args)) as { line: string; expiresAt: number };
+        const invitation = (await sendCoordinatorCommand(flags, 'invite', args)) as { line: string; expiresAt: number };
         printResult(flags, invitation, () => [invitation.line]);
         if (!flags.json && process.stdout.isTTY) {
           process.stderr.write(
@@ -30,24 +30,26 @@ export function addInviteCommands(program: Command): void {
       }, flags),
     );
 
-  dataFlags(program.command('invitations'))
+  addCommonFlags(program.command('invitations'))
     .description('List invitations with their institution, expiry and state.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator invitations\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        const { invitations } = (await ask(flags, 'invitations', {})) as { invitations: OpenInvitation[] };
-        printResult(flags, { invitations }, () => invitationTable(invitations, systemClock.now()));
+        const { invitations } = (await sendCoordinatorCommand(flags, 'invitations', {})) as {
+          invitations: OpenInvitation[];
+        };
+        printResult(flags, { invitations }, () => formatInvitationTable(invitations, systemClock.now()));
         return 0;
       }, flags),
     );
 
-  dataFlags(program.command('withdraw'))
+  addCommonFlags(program.command('withdraw'))
     .description('Withdraw an unused invitation.')
     .argument('<id>', "the invitation's id, from `galaxy-coordinator invitations`")
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator withdraw 3fa91c02\n')
     .action((id: string, flags: CommonFlags) =>
       runCommand(async () => {
-        const withdrawn = (await ask(flags, 'withdraw', { id })) as OpenInvitation;
+        const withdrawn = (await sendCoordinatorCommand(flags, 'withdraw', { id })) as OpenInvitation;
         printResult(flags, withdrawn, () => [`Withdrew the invitation for ${withdrawn.name}.`]);
         return 0;
       }, flags),

@@ -1,26 +1,29 @@
 /** `galaxy-coordinator revoke` and `rehome`: revoke a node's membership, and move accounts between nodes. */
 import type { Command } from 'commander';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
-import { ask } from './source.js';
+import { sendCoordinatorCommand } from './source.js';
 
 export function addMemberCommands(program: Command): void {
-  dataFlags(program.command('revoke'))
+  addCommonFlags(program.command('revoke'))
     .description("Revoke a node's membership of the network, immediately and permanently.")
     .argument('<peer>', "the node's name or PeerId")
     .requiredOption('--reason <text>', 'reason for the revocation, visible to all members')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator revoke 12D3KooW… --reason "key was stolen"\n')
     .action((who: string, flags: CommonFlags & { reason: string }) =>
       runCommand(async () => {
-        const revoked = (await ask(flags, 'revoke', { who, reason: flags.reason })) as { peerId: string; name: string };
+        const revoked = (await sendCoordinatorCommand(flags, 'revoke', { who, reason: flags.reason })) as {
+          peerId: string;
+          name: string;
+        };
         printResult(flags, revoked, () => [`${revoked.name} (${revoked.peerId}) no longer belongs to the network.`]);
         return 0;
       }, flags),
     );
 
-  dataFlags(program.command('rehome'))
+  addCommonFlags(program.command('rehome'))
     .description('Move one user, or all users of a node, to another home node. They are not moved back automatically.')
     .argument('[user]', 'e-mail address or public name')
     .option('--from <node>', 'move all users of this home node (name or PeerId)')
@@ -29,11 +32,11 @@ export function addMemberCommands(program: Command): void {
     .action((login: string | undefined, flags: CommonFlags & { from?: string; to: string }) =>
       runCommand(async () => {
         const args = { login: login ?? null, from: flags.from ?? null, to: flags.to };
-        const result = (await ask(flags, 'rehome', args)) as { moved: number; to: string };
+        const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as { moved: number; to: string };
         printResult(flags, result, () => [
           result.moved === 0
             ? `No accounts were moved: ${result.to} is already their home node.`
-            : `${counted(result.moved, 'account')} moved to ${result.to}.`,
+            : `${pluralise(result.moved, 'account')} moved to ${result.to}.`,
         ]);
         return 0;
       }, flags),

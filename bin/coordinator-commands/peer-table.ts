@@ -1,14 +1,14 @@
 /** Formats the output of `galaxy-coordinator peers` as an aligned table, with names sanitised for a terminal. */
 import type { PeerListing } from '../../coordinator/dashboard/pages.js';
-import { deletionText } from '../../protocol/deletion/deletion-text.js';
-import { printable } from '../../protocol/runtime/errors.js';
-import { counted, inBytes, inDate } from '../../protocol/runtime/text/amounts.js';
+import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { formatBytes, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { FIRST_VERSION } from '../../protocol/wire/versions.js';
-import { columns } from '../cli/columns.js';
-import { peersBehindText } from '../shared-commands/peers-behind.js';
-import { rebuildText, repositoryText } from './repository-text.js';
+import { formatColumns } from '../cli/columns.js';
+import { formatPeerVersionSkew } from '../shared-commands/peers-behind.js';
+import { formatRepositoryRebuild, formatRepositoryUsage } from './repository-text.js';
 
-export function peerTable(listing: PeerListing): string[] {
+export function formatPeerTable(listing: PeerListing): string[] {
   const header = ['NAME', 'STATE', 'PRESENCE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
   const rows = listing.peers.map((peer) => [
     peer.name,
@@ -17,41 +17,43 @@ export function peerTable(listing: PeerListing): string[] {
     peer.location ? `${peer.location.lat.toFixed(1)},${peer.location.lon.toFixed(1)}` : '-',
     `${peer.running}/${peer.slots}${peer.queued > 0 ? ` +${peer.queued}` : ''}`,
     String(peer.accounts),
-    peer.atRiskBytes > 0 ? inBytes(peer.atRiskBytes) : '-',
-    inBytes(peer.freeBytes),
+    peer.atRiskBytes > 0 ? formatBytes(peer.atRiskBytes) : '-',
+    formatBytes(peer.freeBytes),
     peer.lastHeardMs === null ? 'never' : `${Math.max(0, Math.round((listing.now - peer.lastHeardMs) / 1000))} s ago`,
     peer.version,
   ]);
   const { blobs, bytes, freeBytes } = listing.repository;
   const left = listing.peers.filter(({ presence }) => presence === 'left').length;
-  const summary = `${listing.network}: ${counted(rows.length - left, 'node')}${left > 0 ? ` and ${left} that left` : ''}; repository ${counted(blobs, 'blob')}, ${inBytes(bytes)}, ${inBytes(freeBytes)} free`;
+  const summary = `${listing.network}: ${pluralise(rows.length - left, 'node')}${left > 0 ? ` and ${left} that left` : ''}; repository ${pluralise(blobs, 'blob')}, ${formatBytes(bytes)}, ${formatBytes(freeBytes)} free`;
   const more =
     listing.leftBefore > 0
       ? [
           '',
-          `${counted(listing.leftBefore, 'node')} left over a month ago. To list all nodes: galaxy-coordinator peers --all`,
+          `${pluralise(listing.leftBefore, 'node')} left over a month ago. To list all nodes: galaxy-coordinator peers --all`,
         ]
       : [];
   // A running 0.1.0 coordinator omits `notice` and `awayUntilMs`.
-  const notices = listing.notice ? ['', printable(listing.notice)] : [];
-  if (listing.repository.problem) notices.push('', printable(repositoryText(listing.repository)));
-  if (listing.rebuild) notices.push('', printable(rebuildText(listing.rebuild, listing.now)));
-  if (listing.deletion) notices.push(...deletionText(listing.deletion).map(printable));
+  const notices = listing.notice ? ['', sanitiseForDisplay(listing.notice)] : [];
+  if (listing.repository.problem) notices.push('', sanitiseForDisplay(formatRepositoryUsage(listing.repository)));
+  if (listing.rebuild) notices.push('', sanitiseForDisplay(formatRepositoryRebuild(listing.rebuild, listing.now)));
+  if (listing.deletion) notices.push(...formatDeletionStatus(listing.deletion).map(sanitiseForDisplay));
   if (rows.length === 0 && more.length > 0) return [summary, ...notices, ...more];
   if (rows.length === 0)
     return [summary, ...notices, 'No node has joined yet. Invite one: galaxy-coordinator invite --name "…"'];
   const away = listing.peers.flatMap(({ name, awayUntilMs }) =>
-    awayUntilMs ? [`${printable(name)} is temporarily away, expected back by ${inDate(awayUntilMs)}.`] : [],
+    awayUntilMs
+      ? [`${sanitiseForDisplay(name)} is temporarily away, expected back by ${formatUtcDateTime(awayUntilMs)}.`]
+      : [],
   );
   const problems = listing.peers.flatMap(({ name, problem }) =>
-    problem === null ? [] : [`Problem at ${printable(name)}: ${printable(problem)}`],
+    problem === null ? [] : [`Problem at ${sanitiseForDisplay(name)}: ${sanitiseForDisplay(problem)}`],
   );
-  const behind = peersBehindText(listing.version ?? FIRST_VERSION, listing.peers);
+  const behind = formatPeerVersionSkew(listing.version ?? FIRST_VERSION, listing.peers);
   return [
     summary,
     ...notices,
     '',
-    ...columns([header, ...rows]),
+    ...formatColumns([header, ...rows]),
     ...(behind.length > 0 ? ['', ...behind] : []),
     ...(away.length > 0 ? ['', ...away] : []),
     ...(problems.length > 0 ? ['', ...problems] : []),

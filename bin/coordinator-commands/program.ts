@@ -4,7 +4,7 @@
  */
 import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { oneLineErrors } from '../cli/options.js';
+import { useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addInstallCommands } from '../install/commands.js';
 import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
@@ -18,13 +18,13 @@ import { addEntranceCommands } from './entrances.js';
 import { addInviteCommands } from './invite.js';
 import { addMemberCommands } from './members.js';
 import { addReceiptCommands } from './receipt.js';
-import { COORDINATOR_SOURCE, optionsOf } from './source.js';
+import { COORDINATOR_OPTION_SOURCE, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
 import { addStartCommands } from './start.js';
 import { addStatusCommands } from './status.js';
 
 export function createCoordinatorProgram(): Command {
-  const program = oneLineErrors(new Command('galaxy-coordinator'))
+  const program = useOneLineUsageErrors(new Command('galaxy-coordinator'))
     .description(
       'Coordinates a network of Galaxy nodes: invites nodes, routes users to their home node, and runs the main repository.',
     )
@@ -45,21 +45,21 @@ Example:
   addDoctorCommand(
     program,
     'coordinator',
-    optionsOf,
-    async () => (await import('../doctor/coordinator.js')).coordinatorChecks,
+    readCoordinatorOptions,
+    async () => (await import('../doctor/coordinator.js')).createCoordinatorChecks,
   );
   addDashboardCommands(program);
   addMemberCommands(program);
   addEntranceCommands(program);
   addStandbyCommands(program);
-  addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
+  addUpgradeCommand(program, 'coordinator', readCoordinatorOptions, async (options) =>
     (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),
   );
-  addVersionCommand(program, 'coordinator', optionsOf);
+  addVersionCommand(program, 'coordinator', readCoordinatorOptions);
   addReceiptCommands(program);
   addCoordinatorBackupCommands(program);
-  addUsageCommands(program, 'coordinator', optionsOf);
+  addUsageCommands(program, 'coordinator', readCoordinatorOptions);
   addConfigCommands(program);
-  addInstallCommands(program, 'coordinator', COORDINATOR_SOURCE, readEnrolment);
+  addInstallCommands(program, 'coordinator', COORDINATOR_OPTION_SOURCE, readEnrolment);
   return program;
 }

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { verifyReceipt } from '../../coordinator/drains/receipts.js';
-import { counted, inBytes } from '../../protocol/runtime/text/amounts.js';
+import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
@@ -35,6 +35,6 @@ export function addReceiptCommands(program: Command): void {
 function receiptText({ receipt, signer }: ReturnType<typeof verifyReceipt>): string[] {
   return [
     `Valid. Signed by ${signer}, the coordinator of "${receipt.network}", at ${new Date(receipt.issuedAt).toISOString()}.`,
-    `${receipt.name} (${receipt.node}) was drained: ${counted(receipt.blobs, 'blob')}, ${inBytes(receipt.bytes)}, ${counted(receipt.accounts, 'account')}.`,
+    `${receipt.name} (${receipt.node}) was drained: ${pluralise(receipt.blobs, 'blob')}, ${formatBytes(receipt.bytes)}, ${pluralise(receipt.accounts, 'account')}.`,
   ];
 }

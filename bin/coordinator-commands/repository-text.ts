@@ -1,7 +1,7 @@
 /** Formats the state of the main repository for the coordinator's commands. */
 import type { RebuildStatus } from '../../coordinator/repository/rebuild.js';
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
-import { counted, inBytes } from '../../protocol/runtime/text/amounts.js';
+import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 
 interface Usage {
   blobs: number;
@@ -10,24 +10,24 @@ interface Usage {
   problem?: string | null;
 }
 
-export function repositoryText({ blobs, bytes, freeBytes, problem }: Usage): string {
-  const capacity = problem ? `not accepting new data: ${problem}` : `${inBytes(freeBytes)} free`;
-  return `Repository: ${counted(blobs, 'file')}, ${inBytes(bytes)}; ${capacity}`;
+export function formatRepositoryUsage({ blobs, bytes, freeBytes, problem }: Usage): string {
+  const capacity = problem ? `not accepting new data: ${problem}` : `${formatBytes(freeBytes)} free`;
+  return `Repository: ${pluralise(blobs, 'file')}, ${formatBytes(bytes)}; ${capacity}`;
 }
 
 /** Returns lines about damage that the scrub found in the repository, or no lines if there is none. */
-export function damageText({ damaged, unreadable, healed }: ScrubStatus): string[] {
+export function formatRepositoryDamage({ damaged, unreadable, healed }: ScrubStatus): string[] {
   const lines: string[] = [];
   if (damaged.objects > 0) {
-    const amount = `${counted(damaged.objects, 'file')}, ${inBytes(damaged.bytes)}`;
+    const amount = `${pluralise(damaged.objects, 'file')}, ${formatBytes(damaged.bytes)}`;
     lines.push(`Damaged or missing in the repository: ${amount}; will be repaired when a node has a copy`);
   }
-  if (unreadable > 0) lines.push(`Unreadable in the repository: ${counted(unreadable, 'file')}; see the log`);
-  if (healed > 0) lines.push(`Repaired since the coordinator started: ${counted(healed, 'file')}`);
+  if (unreadable > 0) lines.push(`Unreadable in the repository: ${pluralise(unreadable, 'file')}; see the log`);
+  if (healed > 0) lines.push(`Repaired since the coordinator started: ${pluralise(healed, 'file')}`);
   return lines;
 }
 
-export function rebuildText(rebuild: RebuildStatus, now: number): string {
+export function formatRepositoryRebuild(rebuild: RebuildStatus, now: number): string {
   const activity = rebuild.isTakeover
     ? 'catching up with the nodes after the takeover'
     : 'recovering lost data from the nodes';
@@ -36,6 +36,6 @@ export function rebuildText(rebuild: RebuildStatus, now: number): string {
   const nowhere = filesNowhere === 0 ? '' : ` (${filesNowhere} not found on any reachable node)`;
   return (
     `The repository has been ${activity} for ${minutes} min. Home nodes resend their own data; also fetched: ` +
-    `${counted(logs, 'log')}, ${counted(files, 'file')}, ${inBytes(bytes)}; ${counted(filesLeft, 'file')} remaining${nowhere}`
+    `${pluralise(logs, 'log')}, ${pluralise(files, 'file')}, ${formatBytes(bytes)}; ${pluralise(filesLeft, 'file')} remaining${nowhere}`
   );
 }

@@ -7,22 +7,26 @@ import {
 import { callControl } from '../../protocol/runtime/control.js';
 import { type CommonFlags, readOptions } from '../cli/options.js';
 
-export const COORDINATOR_SOURCE = {
+export const COORDINATOR_OPTION_SOURCE = {
   specs: COORDINATOR_OPTIONS,
   kind: 'coordinator',
   prefix: COORDINATOR_ENVIRONMENT_PREFIX,
   configName: 'galaxy-coordinator.yml',
 } as const;
 
-export function optionsOf(flags: CommonFlags): {
+export function readCoordinatorOptions(flags: CommonFlags): {
   options: CoordinatorOptions;
   folder: string;
   configFile: string | undefined;
 } {
-  return readOptions(COORDINATOR_SOURCE, flags);
+  return readOptions(COORDINATOR_OPTION_SOURCE, flags);
 }
 
-export function ask(flags: CommonFlags, command: string, args: Record<string, unknown>): Promise<unknown> {
-  const { folder } = optionsOf(flags);
+export function sendCoordinatorCommand(
+  flags: CommonFlags,
+  command: string,
+  args: Record<string, unknown>,
+): Promise<unknown> {
+  const { folder } = readCoordinatorOptions(flags);
   return callControl(folder, command, args);
 }

@@ -1,15 +1,15 @@
 /** `galaxy-coordinator standby add`, `standby remove` and `promote`. */
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { Promotion } from '../../coordinator/standby/roles.js';
-import type { InForce } from '../../protocol/runtime/config/live-options.js';
+import type { StandbyPromotionResult } from '../../coordinator/standby/roles.js';
+import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import type { CommonFlags } from '../cli/options.js';
-import { dataFlags, printResult } from '../cli/options.js';
+import { addCommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { enrolmentText, sharedOptions, writeEnrolment } from './enrolment.js';
-import { ask, optionsOf } from './source.js';
+import { pickNetworkWideOptions, serializeEnrolment, writeEnrolment } from './enrolment.js';
+import { readCoordinatorOptions, sendCoordinatorCommand } from './source.js';
 
 export function addStandbyCommands(program: Command): void {
   const standby = program
@@ -20,7 +20,7 @@ export function addStandbyCommands(program: Command): void {
       '\nExample:\n  $ galaxy-coordinator standby add --name "University of Freiburg" --out standby.json\n',
     );
 
-  dataFlags(standby.command('add'))
+  addCommonFlags(standby.command('add'))
     .description("Enrol a standby, and write the file that sets it up. The file holds the coordinator's key.")
     .requiredOption('--name <institution>', "the standby's institution, spelled as in placement rules")
     .requiredOption('--out <file>', 'the file to create, or - for standard output')
@@ -31,13 +31,17 @@ export function addStandbyCommands(program: Command): void {
     .action((flags: CommonFlags & { name: string; out: string }) =>
       runCommand(async () => {
         const enrol = async () => {
-          const options = sharedOptions((await ask(flags, 'options', {})) as InForce);
-          const key = await loadNodeKey(join(optionsOf(flags).folder, KEY_FILES.coordinator));
-          const { roster } = (await ask(flags, 'standby-add', { name: flags.name })) as { roster: string };
+          const options = pickNetworkWideOptions(
+            (await sendCoordinatorCommand(flags, 'options', {})) as EffectiveConfig,
+          );
+          const key = await loadNodeKey(join(readCoordinatorOptions(flags).folder, KEY_FILES.coordinator));
+          const { roster } = (await sendCoordinatorCommand(flags, 'standby-add', { name: flags.name })) as {
+            roster: string;
+          };
           return { key, roster, options };
         };
         if (flags.out === '-') {
-          process.stdout.write(enrolmentText(await enrol()));
+          process.stdout.write(serializeEnrolment(await enrol()));
           return 0;
         }
         const file = resolve(flags.out);
@@ -50,12 +54,12 @@ export function addStandbyCommands(program: Command): void {
       }, flags),
     );
 
-  dataFlags(standby.command('remove'))
+  addCommonFlags(standby.command('remove'))
     .description('Remove the standby from the network, for example before replacing a lost one.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator standby remove\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        await ask(flags, 'standby-remove', {});
+        await sendCoordinatorCommand(flags, 'standby-remove', {});
         printResult(flags, { removed: true }, () => [
           "The network has no standby now. Delete that machine's data folder, which holds the coordinator's key and users' data.",
         ]);
@@ -63,14 +67,14 @@ export function addStandbyCommands(program: Command): void {
       }, flags),
     );
 
-  dataFlags(program.command('promote'))
+  addCommonFlags(program.command('promote'))
     .description(
       'Make this standby the active coordinator. The other machine becomes the standby when it learns of the promotion.',
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator promote\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        const done = (await ask(flags, 'promote', {})) as Promotion & { url: string };
+        const done = (await sendCoordinatorCommand(flags, 'promote', {})) as StandbyPromotionResult & { url: string };
         printResult(flags, done, () => [
           `This coordinator is ${done.promoted ? 'now' : 'already'} active at ${done.url}, in term ${done.term}.`,
           '`galaxy-coordinator status` shows how many nodes have registered.',

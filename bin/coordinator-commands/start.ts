@@ -7,26 +7,26 @@ import { ControlServer } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { openEventLoop } from '../../protocol/runtime/event-loop.js';
 import { createLogger } from '../../protocol/runtime/logging/logger.js';
-import { finishPuttingBack } from '../../protocol/runtime/store/migrations/kept-copy.js';
-import { refuseDamaged } from '../../protocol/runtime/store/store.js';
+import { finishPendingRollback } from '../../protocol/runtime/store/migrations/rollback-copy.js';
+import { assertStoreIntact } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
 import {
+  addCommonFlags,
   type CommonFlags,
-  commandName,
-  dataFlags,
+  getInvocationCommand,
   printResult,
   readValidOptions,
   renderOptions,
 } from '../cli/options.js';
-import { type Running, runCommand, runUntilStopped } from '../cli/run.js';
-import type { Enrolment } from './enrolment.js';
+import { runCommand, runUntilStopped, type ServerHandle } from '../cli/run.js';
+import type { StandbyEnrolment } from './enrolment.js';
 import { readEnrolment } from './enrolment.js';
-import { handlers } from './handlers.js';
-import { COORDINATOR_SOURCE, optionsOf } from './source.js';
+import { createCoordinatorHandlers } from './handlers.js';
+import { COORDINATOR_OPTION_SOURCE, readCoordinatorOptions } from './source.js';
 
 export function addStartCommands(program: Command): void {
-  dataFlags(program.command('init'))
+  addCommonFlags(program.command('init'))
     .description('Create a coordinator: its data folder, its key and a configuration file that explains every option.')
     .option('--network <name>', "the network's name: lower-case letters, digits and hyphens")
     .option('--listen <host:port>', "address of the coordinator's HTTP server")
@@ -41,7 +41,7 @@ export function addStartCommands(program: Command): void {
     .action((flags: CommonFlags & { network?: string; listen?: string; key?: string; standby?: string }) =>
       runCommand(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen };
-        const { folder } = optionsOf({ ...flags, overrides });
+        const { folder } = readCoordinatorOptions({ ...flags, overrides });
         const standby = flags.standby === undefined ? undefined : await readEnrolment(flags.standby);
         const created = await init(folder, flags, overrides, flags.key, standby);
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
@@ -52,13 +52,13 @@ export function addStartCommands(program: Command): void {
                 'and addresses as before, so that the nodes can find it.',
               ]
             : []),
-          `Next: ${commandName('galaxy-coordinator')} start --data ${folder}`,
+          `Next: ${getInvocationCommand('galaxy-coordinator')} start --data ${folder}`,
         ]);
         return 0;
       }, flags),
     );
 
-  dataFlags(program.command('start'))
+  addCommonFlags(program.command('start'))
     .description('Run the coordinator until it is stopped.')
     .option('--init', 'create the coordinator first if it does not exist')
     .option('--network <name>', "the network's name, with --init")
@@ -68,7 +68,7 @@ export function addStartCommands(program: Command): void {
     .action((flags: CommonFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
       runUntilStopped(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen, logLevel: flags.logLevel };
-        const { options, folder, sources } = readValidOptions(COORDINATOR_SOURCE, { ...flags, overrides });
+        const { options, folder, sources } = readValidOptions(COORDINATOR_OPTION_SOURCE, { ...flags, overrides });
         if (flags.init && !DataFolder.exists(folder)) await init(folder, flags, overrides);
         return start(options, DataFolder.open(folder, 'coordinator'), { ...flags, sources });
       }, flags),
@@ -77,7 +77,7 @@ export function addStartCommands(program: Command): void {
 
 type StartFlags = CommonFlags & { sources: ConfigSources };
 
-async function start(options: CoordinatorOptions, folder: DataFolder, flags: StartFlags): Promise<Running> {
+async function start(options: CoordinatorOptions, folder: DataFolder, flags: StartFlags): Promise<ServerHandle> {
   const log = createLogger({ level: options.logLevel, name: 'galaxy-coordinator' });
   const key = await loadNodeKey(folder.file(KEY_FILES.coordinator));
   if (key.peerId !== folder.info.peerId) {
@@ -85,10 +85,10 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
   }
   folder.lock(new Date().toISOString());
   try {
-    await finishPuttingBack(folder);
-    refuseDamaged(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
+    await finishPendingRollback(folder);
+    assertStoreIntact(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
-    const { geoSource } = await import('./geo-asset.js');
+    const { createGeoSource } = await import('./geo-asset.js');
     const coordinator = await createCoordinator(options, {
       folder,
       key,
@@ -96,7 +96,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
       sources: flags.sources,
       eventLoop: openEventLoop,
       followsUsage: true,
-      geoSource: geoSource(folder.path),
+      geoSource: createGeoSource(folder.path),
     });
     folder.countStart();
     let finish: () => void = () => {};
@@ -105,7 +105,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
     });
     const control = new ControlServer(
       { folder, log },
-      handlers(coordinator, () => {
+      createCoordinatorHandlers(coordinator, () => {
         setTimeout(finish, 50);
       }),
     );
@@ -148,13 +148,13 @@ function init(
   flags: CommonFlags,
   overrides: Record<string, unknown>,
   key?: string,
-  standby?: Enrolment,
+  standby?: StandbyEnrolment,
 ) {
   const isGiven = (name: string) => flags.set?.some((pair) => pair.startsWith(`${name}=`));
   const inherited = Object.fromEntries(Object.entries(standby?.options ?? {}).filter(([name]) => !isGiven(name)));
   const config = {
-    name: COORDINATOR_SOURCE.configName,
-    text: renderOptions(COORDINATOR_SOURCE, flags, { ...overrides, ...inherited }),
+    name: COORDINATOR_OPTION_SOURCE.configName,
+    text: renderOptions(COORDINATOR_OPTION_SOURCE, flags, { ...overrides, ...inherited }),
   };
   return initFolder('coordinator', folder, config, new Date(), key, standby);
 }

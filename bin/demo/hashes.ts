@@ -15,22 +15,22 @@ export async function sha256OfFile(file: string): Promise<string> {
 }
 
 /** Returns the SHA-256 of every complete blob in a data folder. */
-export async function hashesInFolder(dataFolder: string): Promise<Set<string>> {
+export async function hashBlobFiles(dataFolder: string): Promise<Set<string>> {
   const found = new Set<string>();
-  for (const path of await blobFiles(dataFolder)) found.add(await sha256OfFile(path));
+  for (const path of await listBlobFiles(dataFolder)) found.add(await sha256OfFile(path));
   return found;
 }
 
 /** Deletes a blob's file to simulate disk failure. */
 export async function removeBlob(dataFolder: string, sha256: string): Promise<void> {
-  for (const path of await blobFiles(dataFolder))
+  for (const path of await listBlobFiles(dataFolder))
     if ((await sha256OfFile(path)) === sha256) await rm(path, { force: true });
 }
 
 /**
  * Lists the blob files in a data folder. Temporary, partial and quarantined files are included only with `unfinished`.
  */
-export async function blobFiles(dataFolder: string, { unfinished = false } = {}): Promise<string[]> {
+export async function listBlobFiles(dataFolder: string, { unfinished = false } = {}): Promise<string[]> {
   const blobs = join(dataFolder, 'blobs');
   const entries = await readdir(blobs, { recursive: true, withFileTypes: true });
   return entries

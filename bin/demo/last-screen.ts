@@ -1,9 +1,9 @@
 /** The demo's final screen: addresses, sign-in details and things to try. */
 import { relative } from 'node:path';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { ACCOUNT, type Scene } from './scene.js';
+import { DEMO_ACCOUNT, type DemoContext } from './context.js';
 
-export function lastScreen(scene: Scene): string[] {
+export function formatDemoFinalScreen(scene: DemoContext): string[] {
   const { network } = scene;
   const [, home] = scene.home();
   const nodes = [...network.nodes.values()];
@@ -17,8 +17,8 @@ export function lastScreen(scene: Scene): string[] {
     ...nodes.map(({ place, ready }) => row(place.name, ready.url, 'a full Galaxy; status page at /node')),
     '',
     `Sign in at ${network.networkUrl}/`,
-    `  e-mail    ${ACCOUNT.email}`,
-    `  password  ${ACCOUNT.password}`,
+    `  e-mail    ${DEMO_ACCOUNT.email}`,
+    `  password  ${DEMO_ACCOUNT.password}`,
     `  The history "Phage lambda" holds the demo's results. The home node is ${home.place.name}.`,
     '',
     'Try:',

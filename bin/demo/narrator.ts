@@ -1,18 +1,18 @@
 /**
- * Reporters for the demo's progress. `Checker` prints terse results for `--story` and never waits. `Guide` explains
+ * Reporters for the demo's progress. `TerseDemoReporter` prints terse results for `--story` and never waits. `GuidedDemoReporter` explains
  * each chapter first, lists pages to open, and lets the user set the pace.
  */
 import { createInterface } from 'node:readline';
-import { type ProgressBar, progressBar } from '../cli/progress.js';
-import type { Line } from './report.js';
-import type { Chapter, Scene } from './scene.js';
+import { createProgressBar, type ProgressBar } from '../cli/progress.js';
+import type { DemoChapter, DemoContext } from './context.js';
+import type { DemoCheckResult } from './report.js';
 import { pause } from './waits.js';
 
-export interface Narrator {
+export interface DemoReporter {
   /** Introduces a chapter before it runs. */
-  announce(chapter: Chapter, scene: Scene): Promise<void>;
+  announce(chapter: DemoChapter, scene: DemoContext): Promise<void>;
   begins(checked: string): void;
-  ended(line: Line): void;
+  ended(line: DemoCheckResult): void;
   note(text: string): void;
   /** Creates a progress bar for a slow operation. */
   progress(title: string): ProgressBar;
@@ -22,18 +22,18 @@ export interface Narrator {
 
 const SILENT_BAR: ProgressBar = { update: () => {}, end: () => {} };
 
-export class Checker implements Narrator {
+export class TerseDemoReporter implements DemoReporter {
   private isMuted = false;
 
   constructor(private readonly output: { write(text: string): unknown }) {}
 
-  async announce({ step }: Chapter): Promise<void> {
+  async announce({ step }: DemoChapter): Promise<void> {
     this.print(`\n${step}`);
   }
 
   begins(): void {}
 
-  ended(line: Line): void {
+  ended(line: DemoCheckResult): void {
     this.print(formatResult(line));
   }
 
@@ -54,7 +54,7 @@ export class Checker implements Narrator {
   }
 }
 
-export interface GuideOptions {
+export interface GuidedDemoReporterOptions {
   /** Pause between chapters, or null to wait for Enter. */
   pauseMs: number | null;
   columns: number;
@@ -62,7 +62,7 @@ export interface GuideOptions {
   isTerminal: boolean;
 }
 
-export class Guide implements Narrator {
+export class GuidedDemoReporter implements DemoReporter {
   private number = 0;
   private bar: ProgressBar | undefined;
   private pendingLine: string | undefined;
@@ -70,14 +70,14 @@ export class Guide implements Narrator {
 
   constructor(
     private readonly output: { write(text: string): unknown },
-    private readonly options: GuideOptions,
+    private readonly options: GuidedDemoReporterOptions,
   ) {}
 
-  async announce(chapter: Chapter, scene: Scene): Promise<void> {
+  async announce(chapter: DemoChapter, scene: DemoContext): Promise<void> {
     this.number += 1;
     const title = `${this.number}. ${chapter.title}`;
     const look = chapter.look?.(scene) ?? [];
-    this.lines('', title, '─'.repeat(title.length), ...wrap(chapter.telling(scene), this.options.columns));
+    this.lines('', title, '─'.repeat(title.length), ...wordWrap(chapter.telling(scene), this.options.columns));
     if (look.length > 0) this.lines('', 'Look at:', ...look.map((line) => `  ${line}`));
     this.lines('');
     await this.wait();
@@ -89,21 +89,21 @@ export class Guide implements Narrator {
     this.output.write(this.pendingLine);
   }
 
-  ended(line: Line): void {
+  ended(line: DemoCheckResult): void {
     this.clear();
     this.lines(formatResult(line));
   }
 
   note(text: string): void {
     this.clear();
-    this.lines(...wrap(text, this.options.columns - 4).map((line) => `    ${line}`));
+    this.lines(...wordWrap(text, this.options.columns - 4).map((line) => `    ${line}`));
   }
 
   progress(title: string): ProgressBar {
     if (this.isMuted) return SILENT_BAR;
     const before = this.pendingLine;
     this.clear();
-    const inner = progressBar(`    ${title}`);
+    const inner = createProgressBar(`    ${title}`);
     const bar: ProgressBar = {
       update: (done, total, label) => {
         if (this.bar === bar) inner.update(done, total, label);
@@ -146,7 +146,7 @@ export class Guide implements Narrator {
   }
 }
 
-function formatResult({ outcome, checked, seconds, reason }: Line): string {
+function formatResult({ outcome, checked, seconds, reason }: DemoCheckResult): string {
   const mark = outcome === 'passed' ? '✓' : '✗';
   return `  ${mark} ${checked} (${seconds.toFixed(1)} s)${reason === undefined ? '' : `\n      ${reason}`}`;
 }
@@ -162,7 +162,7 @@ function waitForEnter(output: { write(text: string): unknown }): Promise<void> {
 }
 
 /** Word-wraps text to the given width, keeping existing line breaks. */
-export function wrap(text: string, columns: number): string[] {
+export function wordWrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   for (const paragraph of text.split('\n')) {
     let line = '';

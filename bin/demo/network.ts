@@ -2,30 +2,40 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { callControl } from '../../protocol/runtime/control.js';
-import { type Program, type Ready, type RunOptions, runProgram, runToEnd } from './processes.js';
-import { within } from './waits.js';
+import {
+  type ProgramReadyInfo,
+  type RunOptions,
+  runProgram,
+  runProgramToExit,
+  type SpawnedProgram,
+} from './processes.js';
+import { rejectAfterTimeout } from './waits.js';
 
-export interface Place {
+export interface DemoInstitution {
   name: string;
   at: string;
   /** The node's loopback address. Each node needs its own, because cookies are not separated by port. */
   address: string;
 }
 
-export const PLACES = {
+export const DEMO_INSTITUTIONS = {
   uppsala: { name: 'Uppsala University', at: '59.86,17.64', address: '127.0.1.11' },
   freiburg: { name: 'University of Freiburg', at: '47.99,7.85', address: '127.0.1.12' },
   melbourne: { name: 'University of Melbourne', at: '-37.81,144.96', address: '127.0.1.13' },
-} as const satisfies Record<string, Place>;
+} as const satisfies Record<string, DemoInstitution>;
 
 /** A fourth institution, which is a member for one chapter only. */
-export const BASEL: Place = { name: 'University of Basel', at: '47.56,7.58', address: '127.0.1.15' };
+export const BASEL_INSTITUTION: DemoInstitution = {
+  name: 'University of Basel',
+  at: '47.56,7.58',
+  address: '127.0.1.15',
+};
 
 const LOGS = 'logs';
 
 export const COORDINATOR_ADDRESS = '127.0.1.1';
 /** Client addresses that the coordinator's location table maps to Stockholm. */
-export const STOCKHOLM = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
+export const STOCKHOLM_CLIENT_NETWORK = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
 
 export interface DemoOptions {
   folder: string;
@@ -73,14 +83,14 @@ export interface ListedPeer {
 
 export class RunningNode {
   constructor(
-    readonly place: Place,
+    readonly place: DemoInstitution,
     readonly folder: string,
-    readonly program: Program,
-    readonly ready: Ready,
+    readonly program: SpawnedProgram,
+    readonly ready: ProgramReadyInfo,
   ) {}
 
   command(...args: string[]): Promise<Record<string, unknown>> {
-    return commandJson('galaxy-node', [...args, '--data', this.folder]);
+    return runJsonCommand('galaxy-node', [...args, '--data', this.folder]);
   }
 
   /** Returns the same data as `galaxy-node status --json`, without spawning a process. */
@@ -102,11 +112,11 @@ export class CommandFailed extends Error {
  * Runs a command with --json and returns the parsed output.
  * @throws `CommandFailed` with the command's error code
  */
-export async function commandJson(
+export async function runJsonCommand(
   program: 'galaxy-node' | 'galaxy-coordinator',
   args: string[],
 ): Promise<Record<string, unknown>> {
-  const { code, stdout, stderr } = await runToEnd(program, [...args, '--json']);
+  const { code, stdout, stderr } = await runProgramToExit(program, [...args, '--json']);
   const last = stdout.trim().split('\n').at(-1) ?? '';
   const answer = last.startsWith('{') ? (JSON.parse(last) as Record<string, unknown>) : {};
   const error = answer.error as { code: string; message: string } | undefined;
@@ -116,8 +126,8 @@ export async function commandJson(
 }
 
 export class DemoNetwork {
-  coordinator: Program | undefined;
-  private announced: Ready | undefined;
+  coordinator: SpawnedProgram | undefined;
+  private announced: ProgramReadyInfo | undefined;
   networkUrl = '';
   readonly nodes = new Map<string, RunningNode>();
 
@@ -136,7 +146,7 @@ export class DemoNetwork {
     return join(this.options.folder, name);
   }
 
-  async startCoordinator(more: string[] = []): Promise<Ready> {
+  async startCoordinator(more: string[] = []): Promise<ProgramReadyInfo> {
     const port = this.networkUrl === '' ? this.options.port : Number(new URL(this.networkUrl).port);
     const address = this.options.machines?.address ?? COORDINATOR_ADDRESS;
     const listen = (option: string) => `${option}=["/ip4/${address}/tcp/${this.coordinatorPorts[option] ?? 0}"]`;
@@ -151,7 +161,10 @@ export class DemoNetwork {
         ...['--listen', `${address}:${port}`],
         ...['--log-level', this.options.logLevel],
         ...['--set', listen('lobby.listen'), '--set', listen('network.listen')],
-        ...['--set', `locations=${JSON.stringify({ [STOCKHOLM.network]: STOCKHOLM.at })}`],
+        ...[
+          '--set',
+          `locations=${JSON.stringify({ [STOCKHOLM_CLIENT_NETWORK.network]: STOCKHOLM_CLIENT_NETWORK.at })}`,
+        ],
         ...(this.options.coordinatorArguments ?? []),
         ...more,
       ],
@@ -170,7 +183,7 @@ export class DemoNetwork {
   private readonly peerPorts = new Map<string, number>();
 
   invite(name: string, at: string | undefined, expires?: string): Promise<string> {
-    return commandJson('galaxy-coordinator', [
+    return runJsonCommand('galaxy-coordinator', [
       'invite',
       ...['--data', this.folderOf('coordinator'), '--name', name],
       ...(at === undefined ? [] : [`--at=${at}`]),
@@ -185,7 +198,7 @@ export class DemoNetwork {
   }
 
   /** Starts or restarts a node. A new node is standalone until `join` makes it a member. */
-  async startNode(id: string, place: Place, more: string[] = []): Promise<RunningNode> {
+  async startNode(id: string, place: DemoInstitution, more: string[] = []): Promise<RunningNode> {
     const before = this.nodes.get(id);
     const port = before === undefined ? this.options.port : new URL(before.ready.url).port;
     const peerPort = this.peerPorts.get(id) ?? 0;
@@ -222,7 +235,7 @@ export class DemoNetwork {
     return joined;
   }
 
-  get coordinatorReady(): Ready {
+  get coordinatorReady(): ProgramReadyInfo {
     if (this.announced === undefined) throw new Error('the coordinator was never started');
     return this.announced;
   }
@@ -247,7 +260,7 @@ export class DemoNetwork {
   async stop(withinMs: number): Promise<void> {
     const programs = [...this.nodes.values()].map(({ program }) => program);
     const orderly = Promise.all(programs.map((program) => program.stop())).then(() => this.coordinator?.stop());
-    await within(orderly, withinMs, 'the processes did not stop').catch(() => {});
+    await rejectAfterTimeout(orderly, withinMs, 'the processes did not stop').catch(() => {});
   }
 
   node(id: string): RunningNode {

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { BASEL, COORDINATOR_ADDRESS, PLACES } from './network.js';
+import { BASEL_INSTITUTION, COORDINATOR_ADDRESS, DEMO_INSTITUTIONS } from './network.js';
 
 export const demoErrors = defineErrors('demo', {
   'port-taken': {
@@ -36,12 +36,16 @@ const MORE_ADDRESSES = ['127.0.1.14', '127.0.1.21', '127.0.1.22', '127.0.1.23', 
  * Verifies that the folder is empty and that the required programs, addresses and ports are available.
  * @throws `demo/*`
  */
-export async function checkMachine(options: { folder: string | undefined; port: number }): Promise<void> {
+export async function checkDemoRequirements(options: { folder: string | undefined; port: number }): Promise<void> {
   const { folder, port } = options;
   if (folder !== undefined && existsSync(folder) && readdirSync(folder).length > 0)
     throw demoErrors('not-empty', { folder });
   for (const program of PROGRAMS) if (!isInstalled(program)) throw demoErrors('no-program', { program });
-  for (const address of [COORDINATOR_ADDRESS, BASEL.address, ...Object.values(PLACES).map((place) => place.address)])
+  for (const address of [
+    COORDINATOR_ADDRESS,
+    BASEL_INSTITUTION.address,
+    ...Object.values(DEMO_INSTITUTIONS).map((place) => place.address),
+  ])
     await tryToListen(address, port);
   for (const address of MORE_ADDRESSES) await tryToListen(address, 0);
 }

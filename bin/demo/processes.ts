@@ -10,7 +10,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 
 const root = packageRoot();
 
-export interface Ready {
+export interface ProgramReadyInfo {
   ready: true;
   url: string;
   peerId: string;
@@ -19,14 +19,14 @@ export interface Ready {
   [more: string]: unknown;
 }
 
-export class Program {
+export class SpawnedProgram {
   readonly output: string[] = [];
   readonly errors: string[] = [];
   readonly exited: Promise<{ code: number | null; signal: NodeJS.Signals | null }>;
 
   constructor(
     readonly child: ChildProcess,
-    readonly ready: Promise<Ready>,
+    readonly ready: Promise<ProgramReadyInfo>,
   ) {
     this.exited = new Promise((resolve) => child.once('close', (code, signal) => resolve({ code, signal })));
   }
@@ -72,13 +72,13 @@ const TEST_RUN_VARIABLE = 'GALAXY_TEST_RUN';
 /** Maximum number of output lines retained in memory per stream. */
 const LINES_MAX = 20_000;
 
-const running = new Set<Program>();
+const running = new Set<SpawnedProgram>();
 
 export function runProgram(
   name: 'galaxy-node' | 'galaxy-coordinator' | 'demo',
   args: string[],
   options: RunOptions = {},
-): Program {
+): SpawnedProgram {
   const script = join(options.packageFolder ?? root, 'dist/bin', `${name}.js`);
   const program = [process.execPath, ...(options.nodeFlags ?? []), script, ...args];
   const [first, ...others] = [...(options.launcher ?? []), ...program] as [string, ...string[]];
@@ -96,18 +96,18 @@ export function runProgram(
   // Ignore EPIPE from a command that fails before it reads its input.
   child.stdin?.once('error', () => {});
   child.stdin?.end(options.input);
-  let announce: (ready: Ready) => void = () => {};
+  let announce: (ready: ProgramReadyInfo) => void = () => {};
   let refuse: (error: Error) => void = () => {};
-  const ready = new Promise<Ready>((resolve, reject) => {
+  const ready = new Promise<ProgramReadyInfo>((resolve, reject) => {
     announce = resolve;
     refuse = reject;
   });
   ready.catch(() => {});
-  const started = new Program(child, ready);
+  const started = new SpawnedProgram(child, ready);
   running.add(started);
   createInterface({ input: child.stdout as NodeJS.ReadableStream }).on('line', (line) => {
     appendLine(started.output, line);
-    if (line.startsWith('{"ready":true')) announce(JSON.parse(line) as Ready);
+    if (line.startsWith('{"ready":true')) announce(JSON.parse(line) as ProgramReadyInfo);
   });
   if (options.logFile !== undefined) child.stderr?.pipe(createWriteStream(options.logFile, { flags: 'a' }));
   createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) =>
@@ -139,7 +139,7 @@ process.once('exit', () => {
 });
 
 /** Runs a command to completion and returns its exit code and output. */
-export async function runToEnd(
+export async function runProgramToExit(
   name: 'galaxy-node' | 'galaxy-coordinator' | 'demo',
   args: string[],
   options: RunOptions = {},
@@ -150,6 +150,6 @@ export async function runToEnd(
 }
 
 /** Kills every spawned program that is still running. Tests call this in `afterAll`. */
-export async function endAllPrograms(): Promise<void> {
+export async function killAllPrograms(): Promise<void> {
   await Promise.all([...running].map((program) => program.killGroup()));
 }

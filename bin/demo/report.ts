@@ -1,10 +1,10 @@
-/** Collects the results of the demo's checks and formats them as a table. Live output is left to the `Narrator`. */
+/** Collects the results of the demo's checks and formats them as a table. Live output is left to the `DemoReporter`. */
 
-import { reasonText } from '../../protocol/runtime/errors.js';
-import { inBytes } from '../../protocol/runtime/text/amounts.js';
-import type { Narrator } from './narrator.js';
+import { getErrorMessage } from '../../protocol/runtime/errors.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
+import type { DemoReporter } from './narrator.js';
 
-export interface Line {
+export interface DemoCheckResult {
   step: string;
   checked: string;
   seconds: number;
@@ -14,10 +14,10 @@ export interface Line {
   reason?: string;
 }
 
-export class Report {
-  readonly lines: Line[] = [];
+export class DemoReport {
+  readonly lines: DemoCheckResult[] = [];
 
-  constructor(private readonly narrator: Pick<Narrator, 'begins' | 'ended'>) {}
+  constructor(private readonly narrator: Pick<DemoReporter, 'begins' | 'ended'>) {}
 
   /** Runs one check and records its result. An exception fails the check but does not abort the chapter. */
   async check(
@@ -34,7 +34,7 @@ export class Report {
         bytes += more;
       });
     } catch (error) {
-      reason = reasonText(error);
+      reason = getErrorMessage(error);
     }
     this.add({
       step,
@@ -59,7 +59,7 @@ export class Report {
       line.step,
       line.checked,
       line.seconds.toFixed(1),
-      line.bytes > 0 ? inBytes(line.bytes) : '',
+      line.bytes > 0 ? formatBytes(line.bytes) : '',
       line.outcome === 'passed' ? 'passed' : 'FAILED',
     ]);
     const header = ['STEP', 'CHECKED', 'SECONDS', 'BYTES', ''];
@@ -74,7 +74,7 @@ export class Report {
     return [text(header), ...rows.map(text)];
   }
 
-  private add(line: Line): void {
+  private add(line: DemoCheckResult): void {
     this.lines.push(line);
     this.narrator.ended(line);
   }

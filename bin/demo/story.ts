@@ -3,36 +3,40 @@
  * user, a restart, a drain, a crash, a coordinator outage and rejected peers. This file runs the chapters in order.
  * Each depends on the previous one, so the rest are skipped after a failure.
  */
-import { alone } from './chapters/alone.js';
-import { bundles } from './chapters/bundles.js';
-import { crash } from './chapters/crash.js';
-import { drain } from './chapters/drain.js';
-import { join } from './chapters/join.js';
-import { lending } from './chapters/lending.js';
-import { lies } from './chapters/lies.js';
-import { recovery } from './chapters/recovery.js';
-import { refused } from './chapters/refused.js';
-import { restart } from './chapters/restart.js';
-import { work } from './chapters/work.js';
-import { workflow } from './chapters/workflow.js';
-import type { Chapter, Scene } from './scene.js';
 
-export const CHAPTERS: readonly Chapter[] = [
-  join,
-  work,
-  restart,
-  drain,
-  crash,
-  workflow,
-  recovery,
-  alone,
-  refused,
-  lies,
-  lending,
-  bundles,
+import { bundlesChapter } from './chapters/bundles.js';
+import { coordinatorOutageChapter } from './chapters/coordinator-outage.js';
+import { corruptDataChapter } from './chapters/corrupt-data.js';
+import { crashChapter } from './chapters/crash.js';
+import { drainChapter } from './chapters/drain.js';
+import { joinChapter } from './chapters/join.js';
+import { lendingChapter } from './chapters/lending.js';
+import { recoveryChapter } from './chapters/recovery.js';
+import { rejectedPeersChapter } from './chapters/refused.js';
+import { restartChapter } from './chapters/restart.js';
+import { userWorkChapter } from './chapters/work.js';
+import { workflowChapter } from './chapters/workflow.js';
+import type { DemoChapter, DemoContext } from './context.js';
+
+export const DEMO_CHAPTERS: readonly DemoChapter[] = [
+  joinChapter,
+  userWorkChapter,
+  restartChapter,
+  drainChapter,
+  crashChapter,
+  workflowChapter,
+  recoveryChapter,
+  coordinatorOutageChapter,
+  rejectedPeersChapter,
+  corruptDataChapter,
+  lendingChapter,
+  bundlesChapter,
 ];
 
-export async function tell(scene: Scene, chapters: readonly Chapter[] = CHAPTERS): Promise<void> {
+export async function runDemoChapters(
+  scene: DemoContext,
+  chapters: readonly DemoChapter[] = DEMO_CHAPTERS,
+): Promise<void> {
   for (const chapter of chapters) {
     if (scene.report.failed > 0) scene.report.notReached(chapter.step);
     else {

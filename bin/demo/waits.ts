@@ -20,11 +20,11 @@ export async function eventually(what: string, withinMs: number, condition: () =
   );
 }
 
-export function equal(found: unknown, expected: unknown, what: string): void {
+export function assertEqual(found: unknown, expected: unknown, what: string): void {
   if (found !== expected) throw new Error(`${what}: found ${String(found)}, expected ${String(expected)}`);
 }
 
-export async function within<T>(work: Promise<T>, ms: number, what: string): Promise<T> {
+export async function rejectAfterTimeout<T>(work: Promise<T>, ms: number, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {
     timer = setTimeout(() => reject(new Error(`${what} within ${ms / 1000} s`)), ms);

@@ -4,17 +4,17 @@
  */
 import type { Command } from 'commander';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import type { Checks } from './machine.js';
+import type { DoctorChecks } from './machine.js';
 
 export function addDoctorCommand<T>(
   program: Command,
   kind: FolderKind,
-  optionsOf: OptionsOf<T>,
-  load: () => Promise<(options: T, folder: DataFolder) => Promise<Checks>>,
+  optionsOf: OptionsResolver<T>,
+  load: () => Promise<(options: T, folder: DataFolder) => Promise<DoctorChecks>>,
 ): void {
-  dataFlags(program.command('doctor'))
+  addCommonFlags(program.command('doctor'))
     .description(
       'Check this machine and the network, and suggest a fix for each problem. Exits with 1 if a check fails.',
     )
@@ -22,10 +22,10 @@ export function addDoctorCommand<T>(
     .action((flags: CommonFlags) =>
       runCommand(async () => {
         const { options, folder } = optionsOf(flags);
-        const [{ runChecks }, { findingsText }] = await Promise.all([import('./machine.js'), import('./findings.js')]);
+        const [{ runChecks }, { formatDoctorFindings }] = await Promise.all([import('./machine.js'), import('./findings.js')]);
         const findings = await runChecks(await (await load())(options, DataFolder.open(folder, kind)));
         const healthy = findings.every(({ level }) => level !== 'failed');
-        printResult(flags, { healthy, findings }, () => findingsText(findings));
+        printResult(flags, { healthy, findings }, () => formatDoctorFindings(findings));
         return healthy ? 0 : 1;
       }, flags),
     );

@@ -1,28 +1,28 @@
 /** The checks of `galaxy-coordinator doctor`. Information about the nodes comes from the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { GeoStatus } from '../../coordinator/members/default-geo.js';
-import { redirectProblems } from '../../coordinator/members/redirects.js';
+import { findRedirectProblems } from '../../coordinator/members/redirects.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { StandbyStatus } from '../../coordinator/standby/status.js';
-import { standbyText, standbyWarnings } from '../../coordinator/standby/status.js';
+import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { failed, ok, unknown, type Verdict, warning } from './findings.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { type DoctorCheckResult, failedResult, okResult, unknownResult, warningResult } from './findings.js';
 import {
-  type Checks,
   checkCertificate,
   checkClock,
   checkDisk,
   checkFolder,
   checkKey,
   checkPorts,
-  Patient,
+  type DoctorChecks,
+  ServerProbe,
 } from './machine.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
-export async function coordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<Checks> {
-  const probe = new Patient(folder.path);
+export async function createCoordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<DoctorChecks> {
+  const probe = new ServerProbe(folder.path);
   const { isRunning } = probe;
   const status = await probe.ask<CoordinatorStatus>('status');
   const listing = status?.standby?.role === 'standby' ? undefined : await probe.ask<PeerListing>('peers');
@@ -42,19 +42,19 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
     disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
     ports: () =>
       isRunning
-        ? status && ok(`The coordinator is listening, and its address is ${status.networkUrl}.`)
+        ? status && okResult(`The coordinator is listening, and its address is ${status.networkUrl}.`)
         : checkPorts(listens),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkKey(folder),
     repository: () =>
       status &&
       (problem
-        ? failed(problem, 'Free up space for the repository, or fix its bucket.')
-        : ok('The repository accepts data.')),
+        ? failedResult(problem, 'Free up space for the repository, or fix its bucket.')
+        : okResult('The repository accepts data.')),
     nodes: () =>
       isRunning
         ? members && assessNodes(members)
-        : unknown(
+        : unknownResult(
             'The nodes can be checked only while the coordinator is running.',
             'Start the coordinator, and run this command again.',
           ),
@@ -64,43 +64,48 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
   };
 }
 
-function assessStandby(status: StandbyStatus): Verdict {
-  const warnings = standbyWarnings(status);
-  if (warnings.length === 0) return ok(standbyText(status));
-  return warning(warnings.map(({ problem }) => problem).join(' '), warnings.map(({ remedy }) => remedy).join(' '));
+function assessStandby(status: StandbyStatus): DoctorCheckResult {
+  const warnings = getStandbyWarnings(status);
+  if (warnings.length === 0) return okResult(formatStandbyStatus(status));
+  return warningResult(
+    warnings.map(({ problem }) => problem).join(' '),
+    warnings.map(({ remedy }) => remedy).join(' '),
+  );
 }
 
-function assessNodes(members: PeerListing['peers']): Verdict {
+function assessNodes(members: PeerListing['peers']): DoctorCheckResult {
   const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
-  if (gone.length === 0) return ok(`No node is unexpectedly down (${counted(members.length, 'node')} checked).`);
-  return warning(
-    `${gone.length} of ${counted(members.length, 'node')} cannot be reached, among them ${gone[0]?.name}.`,
+  if (gone.length === 0)
+    return okResult(`No node is unexpectedly down (${pluralise(members.length, 'node')} checked).`);
+  return warningResult(
+    `${gone.length} of ${pluralise(members.length, 'node')} cannot be reached, among them ${gone[0]?.name}.`,
     'Ask their administrators to run `galaxy-node doctor`.',
   );
 }
 
-function assessUrls(members: PeerListing['peers'], networkUrl: string): Verdict {
-  const problems = redirectProblems(members, networkUrl);
-  if (problems.length === 0) return ok('Every reachable node can receive redirects.');
+function assessUrls(members: PeerListing['peers'], networkUrl: string): DoctorCheckResult {
+  const problems = findRedirectProblems(members, networkUrl);
+  if (problems.length === 0) return okResult('Every reachable node can receive redirects.');
   const bad = members.filter(
     ({ presence, publicUrl, urlVerified }) => presence === 'alive' && publicUrl && !urlVerified,
   );
-  return warning(
-    (bad.length > 0 ? `${counted(bad.length, 'public URL')} failed verification. ` : '') +
+  return warningResult(
+    (bad.length > 0 ? `${pluralise(bad.length, 'public URL')} failed verification. ` : '') +
       problems.map(({ problem }) => problem).join(' '),
     [...new Set(problems.map(({ remedy }) => remedy))].join(' '),
   );
 }
 
-function assessGeolocation({ state, problem }: GeoStatus): Verdict {
+function assessGeolocation({ state, problem }: GeoStatus): DoctorCheckResult {
   const effect = 'API clients are sent to the least loaded node, unless the locations option covers their address.';
-  if (problem !== undefined) return warning(`The location database is not available. ${effect}`, problem);
-  if (state === 'ready') return ok('IP Geolocation by DB-IP (https://db-ip.com).');
-  if (state === 'own') return ok('The location database from geo.database is in use.');
-  if (state === 'off') return warning(`No location database is used. ${effect}`, 'Set geo.useDefault or geo.database.');
+  if (problem !== undefined) return warningResult(`The location database is not available. ${effect}`, problem);
+  if (state === 'ready') return okResult('IP Geolocation by DB-IP (https://db-ip.com).');
+  if (state === 'own') return okResult('The location database from geo.database is in use.');
+  if (state === 'off')
+    return warningResult(`No location database is used. ${effect}`, 'Set geo.useDefault or geo.database.');
   if (state === 'fetching')
-    return unknown('The location database is being fetched.', 'Run this command again in a minute.');
-  return ok(
+    return unknownResult('The location database is being fetched.', 'Run this command again in a minute.');
+  return okResult(
     'The location database is not installed yet. It is downloaded when the first public address has to be located.',
   );
 }

@@ -1,10 +1,10 @@
 /** The job isolation check of `galaxy-node doctor`. */
 import { probeBubblewrap } from '../../node/jobs/isolation/bubblewrap.js';
-import { ISOLATION_OFF, notIsolatedText } from '../../node/jobs/isolation/job-isolation.js';
+import { formatIsolationWarning, ISOLATION_OFF_PROBLEM } from '../../node/jobs/isolation/job-isolation.js';
 import type { IsolationProblem } from '../../node/jobs/run-spec.js';
 import type { NodeOptions } from '../../node/options.js';
-import { jobPath } from '../../node/toolbox/requirements/job-path.js';
-import { ok, type Verdict, warning } from './findings.js';
+import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
+import { type DoctorCheckResult, okResult, warningResult } from './findings.js';
 
 /** Part of a running node's `status` response. Versions before 0.3.0 lack `isolationProblem`. */
 type Status = { node: unknown; isolationProblem?: IsolationProblem | null };
@@ -14,10 +14,10 @@ const OLD_VERSION: IsolationProblem = { cause: 'an older version is still runnin
 export async function checkIsolation(
   options: Pick<NodeOptions, 'jobs.isolation'>,
   status: Status | undefined,
-): Promise<Verdict> {
+): Promise<DoctorCheckResult> {
   const problem = await findProblem(options['jobs.isolation'], status);
-  if (problem) return warning(notIsolatedText(problem), problem.remedy);
-  return ok('Local jobs are isolated by bubblewrap. Under Slurm, only jobs in containers are.');
+  if (problem) return warningResult(formatIsolationWarning(problem), problem.remedy);
+  return okResult('Local jobs are isolated by bubblewrap. Under Slurm, only jobs in containers are.');
 }
 
 /**
@@ -29,6 +29,6 @@ async function findProblem(
   status: Status | undefined,
 ): Promise<IsolationProblem | null> {
   if (status) return status.isolationProblem === undefined ? OLD_VERSION : status.isolationProblem;
-  const support = mode === 'off' ? ISOLATION_OFF : await probeBubblewrap(jobPath());
+  const support = mode === 'off' ? ISOLATION_OFF_PROBLEM : await probeBubblewrap(getJobSearchPath());
   return 'cause' in support ? support : null;
 }

@@ -4,26 +4,35 @@ import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } f
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
-import { askControl } from '../../protocol/runtime/control.js';
+import { callControlWithTimeout } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
+import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
-import { type Finding, failed, failedBy, judgeClock, judgeDisk, ok, type Verdict, warning } from './findings.js';
+import {
+  assessClock,
+  assessDiskSpace,
+  type DoctorCheckResult,
+  type DoctorFinding,
+  errorToCheckResult,
+  failedResult,
+  okResult,
+  warningResult,
+} from './findings.js';
 
 /** Checks by name. A check returns undefined if it does not apply. */
-export type Checks = Record<string, () => Verdict | undefined | Promise<Verdict | undefined>>;
+export type DoctorChecks = Record<string, () => DoctorCheckResult | undefined | Promise<DoctorCheckResult | undefined>>;
 
 const PROGRAM_MS = 10_000;
 
 /** Runs the checks in order. A check that throws is recorded as failed, and the others still run. */
-export async function runChecks(checks: Checks): Promise<Finding[]> {
-  const findings: Finding[] = [];
+export async function runChecks(checks: DoctorChecks): Promise<DoctorFinding[]> {
+  const findings: DoctorFinding[] = [];
   for (const [check, run] of Object.entries(checks)) {
-    const result = await Promise.resolve().then(run).catch(failedBy);
+    const result = await Promise.resolve().then(run).catch(errorToCheckResult);
     if (result !== undefined) findings.push({ check, ...result });
   }
   return findings;
@@ -33,10 +42,10 @@ export async function runChecks(checks: Checks): Promise<Finding[]> {
  * Queries the server that runs on a data folder. If it hangs, is still starting or is too old, the error becomes a
  * finding and the other checks still run.
  */
-export class Patient {
+export class ServerProbe {
   readonly isRunning: boolean;
   /** The result of the first failed query. Once it is set, no further queries are sent. */
-  failure: Verdict | undefined;
+  failure: DoctorCheckResult | undefined;
 
   constructor(
     private readonly folder: string,
@@ -48,9 +57,9 @@ export class Patient {
   async ask<T>(command: string, args: Record<string, unknown> = {}): Promise<T | undefined> {
     if (!this.isRunning || this.failure !== undefined) return undefined;
     try {
-      return (await askControl(this.folder, command, this.clock, args)) as T;
+      return (await callControlWithTimeout(this.folder, command, this.clock, args)) as T;
     } catch (error) {
-      this.failure = failedBy(error);
+      this.failure = errorToCheckResult(error);
       return undefined;
     }
   }
@@ -67,9 +76,9 @@ export function tryProgram(
   });
 }
 
-export async function checkClock(folder: DataFolder, aheadMs: number | null): Promise<Verdict> {
+export async function checkClock(folder: DataFolder, aheadMs: number | null): Promise<DoctorCheckResult> {
   const { hasWorked, said } = await tryProgram(['timedatectl', 'show', '--property=NTPSynchronized', '--value']);
-  return judgeClock({
+  return assessClock({
     now: systemClock.now(),
     folderMadeAt: Date.parse(folder.info.createdAt),
     aheadMs,
@@ -77,18 +86,18 @@ export async function checkClock(folder: DataFolder, aheadMs: number | null): Pr
   });
 }
 
-export function checkDisk(folder: string, minFreeBytes: number): Verdict {
+export function checkDisk(folder: string, minFreeBytes: number): DoctorCheckResult {
   accessSync(folder, constants.W_OK);
   const { bsize, blocks, bavail, files, ffree } = statfsSync(folder);
   const sizes = { freeBytes: bavail * bsize, totalBytes: blocks * bsize, freeFiles: files > 0 ? ffree : null };
-  return judgeDisk({ folder, minFreeBytes, ...sizes });
+  return assessDiskSpace({ folder, minFreeBytes, ...sizes });
 }
 
 /**
  * Checks that all files belong to the data folder's owner, since other owners prevent a service from starting. Also
  * checks the store for damage if the server is stopped.
  */
-export async function checkFolder(folder: DataFolder, isRunning: boolean): Promise<Verdict> {
+export async function checkFolder(folder: DataFolder, isRunning: boolean): Promise<DoctorCheckResult> {
   const { uid } = statSync(folder.path);
   const store = folder.file('store');
   const within = (path: string) => readdirSync(path).map((name) => join(path, name));
@@ -97,25 +106,25 @@ export async function checkFolder(folder: DataFolder, isRunning: boolean): Promi
     (path) => !path.endsWith('lost+found') && (lstatSync(path, { throwIfNoEntry: false })?.uid ?? uid) !== uid,
   );
   if (foreign !== undefined) {
-    return failed(
+    return failedResult(
       `${foreign} has a different owner than the data folder.`,
       `chown -R --reference=${folder.path} ${folder.path}`,
     );
   }
-  if (isRunning) return ok(`The data folder ${folder.path} is in use by the running server.`);
-  const { refuseDamaged } = await import('../../protocol/runtime/store/store.js');
-  refuseDamaged(store, { mustExist: folder.info.boot > 0, tables: false });
-  return ok(`${folder.path} can be opened.`);
+  if (isRunning) return okResult(`The data folder ${folder.path} is in use by the running server.`);
+  const { assertStoreIntact } = await import('../../protocol/runtime/store/store.js');
+  assertStoreIntact(store, { mustExist: folder.info.boot > 0, tables: false });
+  return okResult(`${folder.path} can be opened.`);
 }
 
-export async function checkKey(folder: DataFolder): Promise<Verdict> {
+export async function checkKey(folder: DataFolder): Promise<DoctorCheckResult> {
   const file = folder.file(KEY_FILES[folder.info.kind]);
   const { peerId } = await loadNodeKey(file);
   if (peerId !== folder.info.peerId) {
     throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: peerId });
   }
-  if ((statSync(file).mode & 0o077) !== 0) return warning(`Other users can read ${file}.`, `chmod 600 ${file}`);
-  return ok(`The key matches this folder's PeerId, ${peerId}.`);
+  if ((statSync(file).mode & 0o077) !== 0) return warningResult(`Other users can read ${file}.`, `chmod 600 ${file}`);
+  return okResult(`The key matches this folder's PeerId, ${peerId}.`);
 }
 
 /**
@@ -123,21 +132,21 @@ export async function checkKey(folder: DataFolder): Promise<Verdict> {
  * nothing checks the coordinator. A failure is only a warning, because on some networks a machine cannot reach its own
  * name.
  */
-export async function checkCertificate(url: string): Promise<Verdict | undefined> {
+export async function checkCertificate(url: string): Promise<DoctorCheckResult | undefined> {
   if (!url.startsWith('https:')) return undefined;
   try {
     const health = `${url.replace(/\/$/, '')}/healthz`;
     const { status } = await within(systemClock, PROGRAM_MS, undefined, (signal) =>
       fetch(health, { method: 'HEAD', redirect: 'manual', signal }),
     );
-    if (status < 500) return ok(`${url} responds, and this machine trusts its certificate.`);
-    return warning(
+    if (status < 500) return okResult(`${url} responds, and this machine trusts its certificate.`);
+    return warningResult(
       `${url} responds with status ${status}.`,
       'Check that the proxy forwards requests to the address in the listen option.',
     );
   } catch (error) {
     const reason = describeError(error instanceof TypeError && error.cause ? error.cause : error);
-    return warning(`This machine cannot use ${url}: ${reason}.`, publicUrlMend(reason));
+    return warningResult(`This machine cannot use ${url}: ${reason}.`, getPublicUrlHint(reason));
   }
 }
 
@@ -147,22 +156,27 @@ const TCP_ADDRESS = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/;
  * Checks that the listen addresses are free. `listens` maps each option name to HOST:PORT, multiaddrs, or null if
  * disabled.
  */
-export async function checkPorts(listens: Record<string, string | readonly string[] | null>): Promise<Verdict> {
+export async function checkPorts(
+  listens: Record<string, string | readonly string[] | null>,
+): Promise<DoctorCheckResult> {
   const free: string[] = [];
   for (const [option, value] of Object.entries(listens)) {
     for (const address of typeof value === 'string' ? [value] : (value ?? [])) {
       const [, host, port] = TCP_ADDRESS.exec(address) ?? [];
       const code = await tryToListen(host === undefined ? splitHostPort(address) : { host, port: Number(port) });
       if (code === 'EADDRINUSE') {
-        return failed(`${address} is used by another program.`, `Stop that program, or change the option ${option}.`);
+        return failedResult(
+          `${address} is used by another program.`,
+          `Stop that program, or change the option ${option}.`,
+        );
       }
       if (code !== undefined) {
-        return failed(`This user cannot listen on ${address} (${code}).`, `Change the option ${option}.`);
+        return failedResult(`This user cannot listen on ${address} (${code}).`, `Change the option ${option}.`);
       }
       free.push(address);
     }
   }
-  return ok(`These addresses are free: ${free.join(', ')}.`);
+  return okResult(`These addresses are free: ${free.join(', ')}.`);
 }
 
 /** Binds an address briefly. Returns the system's error code, or undefined on success. */

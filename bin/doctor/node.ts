@@ -4,49 +4,49 @@ import { readFileSync, statSync } from 'node:fs';
 import { isMixedContent } from '../../coordinator/members/redirects.js';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
-import type { Diagnosis } from '../../node/network/network-facts.js';
+import type { ConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
 import { hasClient, requireClient } from '../../node/remote/assets/client-asset.js';
 import type { NodeReport } from '../../node/status/node-status.js';
-import { jobPath } from '../../node/toolbox/requirements/job-path.js';
-import { ownClientFolders } from '../../node/web/client-keeper.js';
-import { backupStatus } from '../../protocol/ops/backup/record.js';
+import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
+import { getWebClientFolders } from '../../node/web/client-installer.js';
+import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import type { InForce } from '../../protocol/runtime/config/live-options.js';
+import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import {
-  judgeCoordinator,
-  judgeCredential,
-  judgeFastLane,
-  judgePeers,
-  judgePrograms,
-  judgePublicUrl,
-  ok,
-  unknown,
-  type Verdict,
-  warning,
+  assessCoordinatorConnection,
+  assessCredentialExpiry,
+  assessFastChannel,
+  assessPeerConnections,
+  assessPublicUrl,
+  assessToolRequirements,
+  type DoctorCheckResult,
+  okResult,
+  unknownResult,
+  warningResult,
 } from './findings.js';
 import { checkIsolation } from './isolation.js';
 import {
-  type Checks,
   checkCertificate,
   checkClock,
   checkDisk,
   checkFolder,
   checkKey,
   checkPorts,
-  Patient,
+  type DoctorChecks,
+  ServerProbe,
   tryProgram,
 } from './machine.js';
-import { PUBLIC_CHECKLIST, type PublicFacts } from './public-checklist.js';
+import { PUBLIC_NODE_CHECKLIST, type PublicChecklistInput } from './public-checklist.js';
 
-export async function nodeChecks(options: NodeOptions, folder: DataFolder): Promise<Checks> {
-  const probe = new Patient(folder.path);
+export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
+  const probe = new ServerProbe(folder.path);
   const { isRunning } = probe;
   const report = await probe.ask<NodeReport>('status');
   const network = report?.network ?? undefined;
-  const diagnosis = network && (await probe.ask<Diagnosis>('diagnosis'));
+  const diagnosis = network && (await probe.ask<ConnectionDiagnostics>('diagnosis'));
   const effective = await getEffectiveOptions(options, probe);
   const checklist = await publicChecks(effective, folder, probe, network);
   const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;
@@ -60,33 +60,35 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
     'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
     ports: () =>
       isRunning
-        ? report && ok(`The node is listening, and its address is ${report.node.url}.`)
+        ? report && okResult(`The node is listening, and its address is ${report.node.url}.`)
         : checkPorts({ listen, 'network.listen': peers, 'metrics.listen': metrics }),
     coordinator: () => {
       if (isRunning && report === undefined) return undefined;
       if (report === undefined)
-        return unknown(
+        return unknownResult(
           'The network can be checked only while the node is running.',
           'Start the node, and run this command again.',
         );
-      return network ? judgeCoordinator(network, diagnosis?.failure ?? null) : ok('This node is standalone.');
+      return network
+        ? assessCoordinatorConnection(network, diagnosis?.failure ?? null)
+        : okResult('This node is standalone.');
     },
-    peers: () => network && judgePeers(report?.peers ?? []),
-    'fast lane': () => diagnosis?.fastLane && judgeFastLane(diagnosis.fastLane),
+    peers: () => network && assessPeerConnections(report?.peers ?? []),
+    'fast lane': () => diagnosis?.fastLane && assessFastChannel(diagnosis.fastLane),
     'public URL': () =>
       network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkKey(folder),
-    credential: () => diagnosis && judgeCredential(diagnosis.credential, systemClock.now()),
+    credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
       options['tools.userTools'] === 'nobody'
-        ? ok('User-defined tools are disabled, so no sandbox is needed.')
+        ? okResult('User-defined tools are disabled, so no sandbox is needed.')
         : checkSandbox(),
     'job isolation': () => checkIsolation(options, report),
     programs: async () => {
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
-      return judgePrograms(tools, problems.length);
+      return assessToolRequirements(tools, problems.length);
     },
     Mercurial: checkMercurial,
     'web client': () => checkClient(options['client.folder'], folder.path),
@@ -97,74 +99,74 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
 /**
  * Returns the running node's effective options, which include its flags and environment, or else the configured ones.
  */
-async function getEffectiveOptions(configured: NodeOptions, probe: Patient): Promise<NodeOptions> {
-  const effective = Object.entries((await probe.ask<InForce>('options'))?.options ?? {});
+async function getEffectiveOptions(configured: NodeOptions, probe: ServerProbe): Promise<NodeOptions> {
+  const effective = Object.entries((await probe.ask<EffectiveConfig>('options'))?.options ?? {});
   return { ...configured, ...Object.fromEntries(effective.map(([name, { value }]) => [name, value])) };
 }
 
 function assessRedirects(
   { reachable, url }: NonNullable<NodeReport['network']>,
   publicUrl: string | undefined,
-): Verdict {
+): DoctorCheckResult {
   if (reachable?.ok && isMixedContent(publicUrl ?? '', url)) {
-    return warning(
+    return warningResult(
       'The public URL uses plain HTTP in an HTTPS network, so browsers cannot measure their latency to this node directly.',
       'Serve this node over HTTPS.',
     );
   }
-  return judgePublicUrl(reachable, publicUrl !== undefined);
+  return assessPublicUrl(reachable, publicUrl !== undefined);
 }
 
 async function publicChecks(
   options: NodeOptions,
   folder: DataFolder,
-  probe: Patient,
-  network: PublicFacts['network'],
-): Promise<Checks> {
-  const input: PublicFacts = {
+  probe: ServerProbe,
+  network: PublicChecklistInput['network'],
+): Promise<DoctorChecks> {
+  const input: PublicChecklistInput = {
     options,
     isRoot: statSync(folder.path).uid === 0,
     quotaBytes: (await probe.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
-    lastBackupAt: backupStatus(folder.path).lastBackupAt,
+    lastBackupAt: readBackupStatus(folder.path).lastBackupAt,
     now: systemClock.now(),
     network,
   };
-  return Object.fromEntries(Object.entries(PUBLIC_CHECKLIST).map(([name, judge]) => [name, () => judge(input)]));
+  return Object.fromEntries(Object.entries(PUBLIC_NODE_CHECKLIST).map(([name, judge]) => [name, () => judge(input)]));
 }
 
-function checkReadable(file: string): Verdict {
+function checkReadable(file: string): DoctorCheckResult {
   return readFileSync(file, 'utf8').trim() === ''
-    ? warning(`${file} is empty.`, 'Write the mail password to that file.')
-    : ok(`The mail password is in ${file}.`);
+    ? warningResult(`${file} is empty.`, 'Write the mail password to that file.')
+    : okResult(`The mail password is in ${file}.`);
 }
 
-async function checkMercurial(): Promise<Verdict> {
-  if ((await tryProgram(['hg', '--version'], jobPath())).hasWorked) return ok('hg works.');
-  return warning(
+async function checkMercurial(): Promise<DoctorCheckResult> {
+  if ((await tryProgram(['hg', '--version'], getJobSearchPath())).hasWorked) return okResult('hg works.');
+  return warningResult(
     'hg is missing or does not work, so no tool can be installed from the main Tool Shed.',
     'Install it: apt install mercurial',
   );
 }
 
 /** Runs bubblewrap as a test, because many systems have it installed but forbid the namespaces that it needs. */
-async function checkSandbox(): Promise<Verdict> {
+async function checkSandbox(): Promise<DoctorCheckResult> {
   const trial = ['bwrap', '--ro-bind', '/', '/', '--proc', '/proc', '--unshare-all', '/bin/sh', '-c', ':'] as const;
-  const { isThere, hasWorked, said } = await tryProgram(trial, jobPath());
-  if (hasWorked) return ok('bubblewrap works.');
+  const { isThere, hasWorked, said } = await tryProgram(trial, getJobSearchPath());
+  if (hasWorked) return okResult('bubblewrap works.');
   const effect = 'User-defined tools can run only in a container.';
-  if (!isThere) return warning(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
-  return warning(
+  if (!isThere) return warningResult(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
+  return warningResult(
     `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
     'Allow user namespaces: check the sysctl user.max_user_namespaces and your AppArmor policy.',
   );
 }
 
-async function checkClient(configuredFolder: string | null, dataFolder: string): Promise<Verdict> {
+async function checkClient(configuredFolder: string | null, dataFolder: string): Promise<DoctorCheckResult> {
   if (configuredFolder !== null) await requireClient(configuredFolder);
-  for (const folder of configuredFolder === null ? ownClientFolders(dataFolder) : [configuredFolder]) {
-    if (await hasClient(folder)) return ok(`The web client is installed in ${folder}.`);
+  for (const folder of configuredFolder === null ? getWebClientFolders(dataFolder) : [configuredFolder]) {
+    if (await hasClient(folder)) return okResult(`The web client is installed in ${folder}.`);
   }
-  return warning(
+  return warningResult(
     "Galaxy's web client is not installed yet, so only the API works.",
     'A running node downloads the client from the npm registry. Without registry access, unpack it yourself and set client.folder.',
   );

@@ -1,15 +1,15 @@
 /**
- * The `doctor` checklist for public nodes (docs/PUBLIC.md). Findings are only warnings, because a private node may have
+ * The `doctor` checklist for public nodes (docs/operate/public-checklist.md). Findings are only warnings, because a private node may have
  * good reasons to differ.
  */
 import type { NodeOptions } from '../../node/options.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { inBytes, inDate } from '../../protocol/runtime/text/amounts.js';
+import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
-import { ok, unknown, type Verdict, warning } from './findings.js';
+import { type DoctorCheckResult, okResult, unknownResult, warningResult } from './findings.js';
 
-export interface PublicFacts {
+export interface PublicChecklistInput {
   options: NodeOptions;
   /** Whether root owns the data folder. The node runs as the folder's owner. */
   isRoot: boolean;
@@ -24,86 +24,89 @@ export interface PublicFacts {
 const BACKUP_AGE_MAX_MS = 7 * 86_400_000;
 const PRIVATE_SINCE = '0.3.0';
 
-export const PUBLIC_CHECKLIST: Record<string, (input: PublicFacts) => Verdict> = {
+export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicChecklistInput) => DoctorCheckResult> = {
   HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
     const url = publicUrl ?? network?.url;
     if (!url?.startsWith('https:')) {
-      return warning(
+      return warningResult(
         'Users have no HTTPS address.',
         'Before you go public, run `galaxy-node service install --domain NAME`, or add a reverse proxy and set publicUrl.',
       );
     }
     if (!isLoopbackHost(splitHostPort(listen).host)) {
-      return warning(
+      return warningResult(
         `${listen} also serves plain HTTP.`,
         'Listen on 127.0.0.1, or admit only the proxy in your firewall.',
       );
     }
     if (publicUrl !== null && trustedProxies.length === 0) {
-      return warning(
+      return warningResult(
         'All users behind the proxy share one limit on sign-ins and anonymous requests.',
         'Add the proxy to trustedProxies.',
       );
     }
-    return ok(`Users connect to ${url}.`);
+    return okResult(`Users connect to ${url}.`);
   },
   'system user': ({ isRoot }) =>
     isRoot
-      ? warning("The node runs as root, so jobs can read root's files.", 'Give the node a user of its own.')
-      : ok('The node does not run as root.'),
+      ? warningResult("The node runs as root, so jobs can read root's files.", 'Give the node a user of its own.')
+      : okResult('The node does not run as root.'),
   privacy({ options, network }) {
     if (options['sharing.readById']) {
-      return warning(
+      return warningResult(
         "sharing.readById restores the rule of 0.2.0: users here can read your users' unshared datasets and jobs by guessing ids.",
         'Share the histories that your scripts need, and turn the option off.',
       );
     }
     if (compareVersions(network?.coordinatorVersion ?? PRIVATE_SINCE, PRIVATE_SINCE) < 0) {
-      return warning(
+      return warningResult(
         `The coordinator runs a version before ${PRIVATE_SINCE}, so other nodes may too. Users of a 0.2.0 node can read unshared datasets by guessing ids.`,
         'Ask all members to upgrade. `galaxy-coordinator peers` shows their versions.',
       );
     }
-    return ok('Data is private unless shared. sharing.readById, which restores the rule of 0.2.0, is off.');
+    return okResult('Data is private unless shared. sharing.readById, which restores the rule of 0.2.0, is off.');
   },
   'sign-up'({ options }) {
     if (options.requireLogin === false) {
-      return warning('Anonymous users can run jobs.', 'Set requireLogin to true.');
+      return warningResult('Anonymous users can run jobs.', 'Set requireLogin to true.');
     }
-    if (!options.allowRegistration) return ok('Only administrators create accounts.');
-    if (options['accounts.providerOnly']) return ok('Users sign up through your provider.');
+    if (!options.allowRegistration) return okResult('Only administrators create accounts.');
+    if (options['accounts.providerOnly']) return okResult('Users sign up through your provider.');
     if (options['mail.server'] === null || !options['accounts.verifyEmail']) {
-      return warning(
+      return warningResult(
         'Anybody can register, and addresses are not verified.',
         'Set mail.server with accounts.verifyEmail, or accounts.providerOnly, or turn allowRegistration off.',
       );
     }
     const domains = options['accounts.emailDomains']?.join(', ') ?? 'any domain';
-    return ok(`Users can register with a verified address in ${domains}.`);
+    return okResult(`Users can register with a verified address in ${domains}.`);
   },
   terms: ({ options }) =>
     options['accounts.termsUrl'] === null
-      ? warning('There are no terms of use.', 'Before you go public, set accounts.termsUrl.')
-      : ok('Users must accept the terms of use.'),
+      ? warningResult('There are no terms of use.', 'Before you go public, set accounts.termsUrl.')
+      : okResult('Users must accept the terms of use.'),
   quota({ quotaBytes }) {
     if (quotaBytes === undefined)
-      return unknown('Only a running node reports its quota.', 'Start the node, and run this command again.');
+      return unknownResult('Only a running node reports its quota.', 'Start the node, and run this command again.');
     return quotaBytes === null
-      ? warning(
+      ? warningResult(
           'There is no default quota, so one user can fill the disk.',
           'Set a default quota: galaxy-node user default-quota 50GB',
         )
-      : ok(`The default quota is ${inBytes(quotaBytes)}.`);
+      : okResult(`The default quota is ${formatBytes(quotaBytes)}.`);
   },
   'run time': ({ options }) =>
     options['jobs.walltimeMinutes'] === null
-      ? warning('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
-      : ok(`Jobs are limited to ${options['jobs.walltimeMinutes']} minutes by default.`),
+      ? warningResult('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
+      : okResult(`Jobs are limited to ${options['jobs.walltimeMinutes']} minutes by default.`),
   'file sources'({ options }) {
     const open = options['uploads.fileSources'].filter(({ groups }) => groups === undefined).map(({ id }) => id);
     return open.length > 0
-      ? warning(`Every user can read ${open.join(', ')}.`, 'Add `groups` to each source whose files are not public.')
-      : ok('No file source is open to all users.');
+      ? warningResult(
+          `Every user can read ${open.join(', ')}.`,
+          'Add `groups` to each source whose files are not public.',
+        )
+      : okResult('No file source is open to all users.');
   },
   exposure({ options }) {
     const risks = [
@@ -113,13 +116,13 @@ export const PUBLIC_CHECKLIST: Record<string, (input: PublicFacts) => Verdict> =
       options['uploads.privateHosts'].length > 0 && 'uploads.privateHosts lets users fetch from internal hosts.',
     ].filter(Boolean);
     return risks.length > 0
-      ? warning(risks.join(' '), 'On a public node, keep only the settings that you need.')
-      : ok('No option that assumes trusted users is enabled.');
+      ? warningResult(risks.join(' '), 'On a public node, keep only the settings that you need.')
+      : okResult('No option that assumes trusted users is enabled.');
   },
   backup({ lastBackupAt, now }) {
     const remedy = 'Run `galaxy-node backup` regularly.';
-    if (lastBackupAt === null) return warning('This node has never been backed up.', remedy);
-    const found = `The last backup is from ${inDate(lastBackupAt)}.`;
-    return now - lastBackupAt > BACKUP_AGE_MAX_MS ? warning(found, remedy) : ok(found);
+    if (lastBackupAt === null) return warningResult('This node has never been backed up.', remedy);
+    const found = `The last backup is from ${formatUtcDateTime(lastBackupAt)}.`;
+    return now - lastBackupAt > BACKUP_AGE_MAX_MS ? warningResult(found, remedy) : okResult(found);
   },
 };

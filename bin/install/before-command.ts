@@ -5,15 +5,15 @@
 import { chownSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { environmentName, type OptionSpecs } from '../../protocol/runtime/config/config.js';
+import { type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runtime/config/config.js';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
 import { type CommonFlags, type OptionSource, readOptions } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { findService, ROOT_VARIABLE } from './find-service.js';
-import { becomeOwner, ownerOf } from './folder-owner.js';
-import { type Account, findAccount } from './system.js';
+import { findInstalledService, SERVICE_ROOT_VARIABLE } from './find-service.js';
+import { findNonRootOwner, switchToFolderOwner } from './folder-owner.js';
+import { findSystemUser, type SystemUser } from './system.js';
 
-export interface Circumstances {
+export interface FolderSelectionInput {
   /** The subcommand, without the program name. */
   command: string;
   /**
@@ -29,35 +29,35 @@ export interface Circumstances {
  * Whether a command should use the system service's data folder. Installing a service never changes the folder of a
  * command that already had one.
  */
-export function meansService({ command, hasOwn, awaitsInit }: Circumstances): boolean {
+export function shouldUseServiceFolder({ command, hasOwn, awaitsInit }: FolderSelectionInput): boolean {
   // Only systemd starts the service. `npm start` in a clone creates and runs a separate node.
   if (hasOwn || command === 'start') return false;
   return command !== 'init' || awaitsInit;
 }
 
-export async function beforeCommand(
+export async function selectFolderAndUser(
   command: Command,
   kind: FolderKind,
   source: OptionSource<OptionSpecs>,
 ): Promise<void> {
   const words = getCommandPath(command);
-  const root = resolve(process.env[ROOT_VARIABLE] ?? '/');
+  const root = resolve(process.env[SERVICE_ROOT_VARIABLE] ?? '/');
   const target = words[0] === 'backup' && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
   if (words[0] === 'service') return;
   if (!command.options.some(({ long }) => long === '--data')) {
     // Run as the owner of the backup target, because only the owner may modify it.
-    if (target !== undefined) await runAsOwner(ownerOf(target, root), target, command);
+    if (target !== undefined) await runAsOwner(findNonRootOwner(target, root), target, command);
     return;
   }
-  const service = findService(kind, root);
+  const service = findInstalledService(kind, root);
   const serviceFolder = service && join(root, service.folder);
   const flags = command.opts<CommonFlags>();
-  const named = flags.data ?? process.env[environmentName(source.prefix, 'dataFolder')];
+  const named = flags.data ?? process.env[toEnvironmentVariableName(source.prefix, 'dataFolder')];
   const defaultFolder = String(source.specs.dataFolder?.default);
   if (serviceFolder !== undefined) {
     const isSet = flags.set?.some((text) => text.startsWith('dataFolder=')) ?? false;
     const hasOwn = named !== undefined || flags.config !== undefined || isSet || existsSync(defaultFolder);
-    if (meansService({ command: words.join(' '), hasOwn, awaitsInit: awaitsInit(serviceFolder) })) {
+    if (shouldUseServiceFolder({ command: words.join(' '), hasOwn, awaitsInit: awaitsInit(serviceFolder) })) {
       command.setOptionValue('data', serviceFolder);
       if (service?.config !== undefined) command.setOptionValue('config', join(root, service.config));
     }
@@ -65,30 +65,32 @@ export async function beforeCommand(
   if (process.getuid?.() !== 0) return;
   // Stay root for a root-owned backup target, so that the service cannot access it. The one file that a backup writes
   // to the data folder is given to the folder's owner.
-  if (target !== undefined && existsSync(target) && ownerOf(target, root) === undefined) return;
+  if (target !== undefined && existsSync(target) && findNonRootOwner(target, root) === undefined) return;
 
   const folder = resolveFolder(source, command.opts<CommonFlags>()) ?? resolve(named ?? defaultFolder);
-  const user = folder === serviceFolder ? findAccount(service?.user ?? 'root', root) : undefined;
+  const user = folder === serviceFolder ? findSystemUser(service?.user ?? 'root', root) : undefined;
   if (user !== undefined && ['init', 'restore'].includes(words.join(' '))) chownIfEmpty(folder, user);
   // The service's folder may be missing because it was moved aside before a restore.
-  await runAsOwner(existsSync(folder) ? ownerOf(folder, root) : user, folder, command);
+  await runAsOwner(existsSync(folder) ? findNonRootOwner(folder, root) : user, folder, command);
 }
 
 /**
  * Switches to the folder's owner. If the command is re-run in a child process, exits with its code instead of
  * returning.
  */
-async function runAsOwner(owner: Account | undefined, folder: string, command: Command): Promise<void> {
+async function runAsOwner(owner: SystemUser | undefined, folder: string, command: Command): Promise<void> {
   if (owner === undefined || owner.uid === 0) return;
   const flags = command.opts<CommonFlags>();
   const isStart = getCommandPath(command).join(' ') === 'start';
   const work = { folder, owner, isStart, mayNamePlaces: mayContainPaths(command) };
-  const code = await becomeOwner(work).catch((error: unknown) => runCommand(() => Promise.reject(error), flags));
+  const code = await switchToFolderOwner(work).catch((error: unknown) =>
+    runCommand(() => Promise.reject(error), flags),
+  );
   if (code !== undefined) await runCommand(async () => code);
 }
 
 /** Gives an empty root-owned folder to the service user. A newly mounted disk belongs to root. */
-function chownIfEmpty(folder: string, { uid, gid }: Account): void {
+function chownIfEmpty(folder: string, { uid, gid }: SystemUser): void {
   try {
     const isEmpty = readdirSync(folder).every((name) => name === 'lost+found');
     if (isEmpty && statSync(folder).uid === 0) chownSync(folder, uid, gid);

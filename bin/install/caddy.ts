@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type FolderKind, writeDurably } from '../../protocol/runtime/data-folder.js';
 import { serviceErrors } from './errors.js';
-import { textOf } from './find-service.js';
-import { hostOf, SITE_MARK } from './https-settings.js';
-import { programOf } from './service-files.js';
-import { attempt, isActive, isSystemdAt, type Outcome } from './system.js';
+import { tryReadTextFile } from './find-service.js';
+import { CADDY_SITE_MARKER, stripDomainPort } from './https-settings.js';
+import { getProgramName } from './service-files.js';
+import { isSystemdRunning, isSystemdUnitActive, type SystemCommandResult, trySystemCommand } from './system.js';
 
 export const CADDYFILE = '/etc/caddy/Caddyfile';
 
@@ -16,27 +16,27 @@ const CADDY_HOME = '/var/lib/caddy';
  * Caddyfile option that moves the admin API to a socket that only Caddy and root can use. By default any local process,
  * including a user's job, can reconfigure Caddy.
  */
-export const PRIVATE_ADMIN = `admin unix/${CADDY_HOME}/admin.sock`;
-const ADMIN_LINE = `\t${PRIVATE_ADMIN} ${SITE_MARK}\n`;
-const ADMIN_BLOCK = `{ ${SITE_MARK}\n${ADMIN_LINE}}\n`;
+export const CADDY_ADMIN_SOCKET_OPTION = `admin unix/${CADDY_HOME}/admin.sock`;
+const ADMIN_LINE = `\t${CADDY_ADMIN_SOCKET_OPTION} ${CADDY_SITE_MARKER}\n`;
+const ADMIN_BLOCK = `{ ${CADDY_SITE_MARKER}\n${ADMIN_LINE}}\n`;
 
 /**
  * Returns the path of a program's Caddy site file. It ends in `.site` so that an existing `import *.caddy` does not
  * import it twice.
  */
-export function sitePath(kind: FolderKind): string {
-  return `/etc/caddy/${programOf(kind)}.site`;
+export function getCaddySitePath(kind: FolderKind): string {
+  return `/etc/caddy/${getProgramName(kind)}.site`;
 }
 
 function importPattern(kind: FolderKind): RegExp {
-  return new RegExp(`(^|\\n)[ \\t]*import[ \\t]+(?:/etc/caddy/)?${programOf(kind)}\\.site(?!\\S)[^\\n]*\\n?`);
+  return new RegExp(`(^|\\n)[ \\t]*import[ \\t]+(?:/etc/caddy/)?${getProgramName(kind)}\\.site(?!\\S)[^\\n]*\\n?`);
 }
 
-export function withImport(caddyfile: string, kind: FolderKind): string {
-  return importPattern(kind).test(caddyfile) ? caddyfile : `${caddyfile}\nimport ${basename(sitePath(kind))}\n`;
+export function addCaddySiteImport(caddyfile: string, kind: FolderKind): string {
+  return importPattern(kind).test(caddyfile) ? caddyfile : `${caddyfile}\nimport ${basename(getCaddySitePath(kind))}\n`;
 }
 
-/** Removes the import line that `withImport` added, preserving any text added around it since. */
+/** Removes the import line that `addCaddySiteImport` added, preserving any text added around it since. */
 function withoutImport(caddyfile: string, kind: FolderKind): string {
   const found = importPattern(kind).exec(caddyfile);
   if (found === null) return caddyfile;
@@ -46,13 +46,13 @@ function withoutImport(caddyfile: string, kind: FolderKind): string {
 }
 
 /** Adds the private admin socket option to the Caddyfile's global block, which must come first. */
-export function withPrivateAdmin(caddyfile: string): string {
+export function addCaddyAdminSocket(caddyfile: string): string {
   const [opening] = /^(?:\s|#[^\n]*\n)*\{(?=\s)[^\n]*\n/.exec(caddyfile) ?? [];
   return opening === undefined ? ADMIN_BLOCK + caddyfile : opening + ADMIN_LINE + caddyfile.slice(opening.length);
 }
 
 /** Removes a program's site import from the Caddyfile, and the admin option too unless the other program has a site. */
-export function withoutSite(caddyfile: string, kind: FolderKind): string {
+export function removeCaddySiteImport(caddyfile: string, kind: FolderKind): string {
   const rest = withoutImport(caddyfile, kind);
   const isShared = importPattern(kind === 'node' ? 'coordinator' : 'node').test(rest);
   return isShared ? rest : rest.replace(ADMIN_BLOCK, '').replace(ADMIN_LINE, '');
@@ -80,12 +80,13 @@ export function draftCaddyfile(
 ): { caddyfile: string; isAdminOpen: boolean } {
   const { problem } = runCaddy('version');
   if (problem !== undefined) throw serviceErrors('no-caddy', { reason: problem });
-  const file = join(root, sitePath(kind));
-  if (textOf(file)?.startsWith(SITE_MARK) === false) {
-    throw serviceErrors('foreign-unit', { file, program: programOf(kind) });
+  const file = join(root, getCaddySitePath(kind));
+  if (tryReadTextFile(file)?.startsWith(CADDY_SITE_MARKER) === false) {
+    throw serviceErrors('foreign-unit', { file, program: getProgramName(kind) });
   }
   const conflict = (reason: string) => serviceErrors('caddy-conflict', { file: join(root, CADDYFILE), reason });
-  if (isSystemdAt(root) && isActive('caddy-api')) throw conflict('the running service caddy-api does not read it');
+  if (isSystemdRunning(root) && isSystemdUnitActive('caddy-api'))
+    throw conflict('the running service caddy-api does not read it');
 
   // The draft is beside the Caddyfile because imports are relative to it.
   const draft = join(existsSync(dirname(file)) ? dirname(file) : tmpdir(), `.galaxy-draft-${process.pid}`);
@@ -103,20 +104,23 @@ export function draftCaddyfile(
     ? {}
     : JSON.parse(adapt(Buffer.from(others, 'latin1')));
   const served = hostsIn(config);
-  const taken = domains.map(hostOf).find((host) => served.includes(host));
+  const taken = domains.map(stripDomainPort).find((host) => served.includes(host));
   if (taken !== undefined) throw conflict(`it already has a site for ${taken}`);
   if (config.admin?.disabled) throw conflict('with `admin off` Caddy cannot reload it');
   // Move the admin API only if Caddy is otherwise unused, because the administrator's own tools may depend on it.
   const isUnused = served.length === 0 && config.admin === undefined && !/^\s*(import|reverse_proxy)\s/m.test(others);
   const movesAdmin = isUnused && existsSync(join(root, CADDY_HOME));
-  const base = movesAdmin ? withPrivateAdmin(current) : current;
+  const base = movesAdmin ? addCaddyAdminSocket(current) : current;
   adapt(Buffer.from(withoutImport(base, kind), 'latin1'), Buffer.from(`\n${site}`));
-  return { caddyfile: withImport(base, kind), isAdminOpen: !movesAdmin && !config.admin?.listen?.startsWith('unix/') };
+  return {
+    caddyfile: addCaddySiteImport(base, kind),
+    isAdminOpen: !movesAdmin && !config.admin?.listen?.startsWith('unix/'),
+  };
 }
 
 /** Runs the `caddy` command. STEPPATH is set because a library in Debian's Caddy otherwise creates ~/.step. */
-function runCaddy(...args: string[]): Outcome {
-  return attempt(['caddy', ...args], { env: { ...process.env, STEPPATH: '/' } });
+function runCaddy(...args: string[]): SystemCommandResult {
+  return trySystemCommand(['caddy', ...args], { env: { ...process.env, STEPPATH: '/' } });
 }
 
 function hostsIn(config: unknown): string[] {
@@ -127,8 +131,8 @@ function hostsIn(config: unknown): string[] {
 }
 
 /** Writes the site, or removes it if it is undefined. At no moment does the Caddyfile import a missing file. */
-export function writeSite(kind: FolderKind, root: string, site: string | undefined, caddyfile: string): void {
-  const file = join(root, sitePath(kind));
+export function writeCaddySite(kind: FolderKind, root: string, site: string | undefined, caddyfile: string): void {
+  const file = join(root, getCaddySitePath(kind));
   if (site !== undefined) replaceFile(file, site);
   if (caddyfile !== readCaddyfile(root)) replaceFile(join(root, CADDYFILE), Buffer.from(caddyfile, 'latin1'));
   if (site === undefined) rmSync(file, { force: true });
@@ -146,10 +150,10 @@ export function replaceFile(file: string, content: string | Buffer): void {
  * Reloads or restarts Caddy after its Caddyfile has changed from `before` to `after`.
  * @throws `service/not-started`
  */
-export function loadCaddy(before: string, after: string): void {
+export function reloadCaddy(before: string, after: string): void {
   // Restart if the admin address changed: a reload would call the new address, where nothing is listening yet.
   const verb = before.includes(ADMIN_LINE) === after.includes(ADMIN_LINE) ? 'reload-or-restart' : 'restart';
-  const { problem } = attempt(['systemctl', isBlank(after) ? 'stop' : verb, 'caddy.service']);
+  const { problem } = trySystemCommand(['systemctl', isBlank(after) ? 'stop' : verb, 'caddy.service']);
   if (problem !== undefined) {
     const reason = `${problem}. Another web server may have port 80 or 443, or the user caddy may be unable to read a certificate`;
     throw serviceErrors('not-started', { unit: 'caddy', reason });

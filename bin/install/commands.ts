@@ -7,20 +7,20 @@ import { type Command, Option } from 'commander';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { collected } from '../cli/arguments.js';
-import { commandTree } from '../cli/help/command-tree.js';
-import { completionScript, SHELLS, type Shell } from '../cli/help/completion.js';
-import { manPage } from '../cli/help/man-page.js';
+import { collectRepeatedFlag } from '../cli/arguments.js';
+import { buildCommandTree } from '../cli/help/command-tree.js';
+import { COMPLETION_SHELLS, type CompletionShell, renderCompletionScript } from '../cli/help/completion.js';
+import { renderManPage } from '../cli/help/man-page.js';
 import { type OptionSource, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { beforeCommand } from './before-command.js';
+import { selectFolderAndUser } from './before-command.js';
 import { serviceErrors } from './errors.js';
-import { findService, ROOT_VARIABLE } from './find-service.js';
-import type { HttpsFlags, StandbySeed } from './https-plan.js';
-import type { Plan } from './service.js';
-import { placesOf, programOf, usualService } from './service-files.js';
+import { findInstalledService, SERVICE_ROOT_VARIABLE } from './find-service.js';
+import type { HttpsFlags, StandbySetupData } from './https-plan.js';
+import type { ServiceInstallPlan } from './service.js';
+import { getProgramName, getServiceDefaults, getServiceFilePaths } from './service-files.js';
 
-type ReadStandby = (file: string) => Promise<StandbySeed>;
+type ReadStandby = (file: string) => Promise<StandbySetupData>;
 
 interface ServiceFlags extends Partial<HttpsFlags> {
   standby?: string;
@@ -33,7 +33,7 @@ interface ServiceFlags extends Partial<HttpsFlags> {
 
 interface Help {
   manual(): string;
-  completion(shell: Shell): string;
+  completion(shell: CompletionShell): string;
 }
 
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
@@ -45,19 +45,19 @@ export function addInstallCommands(
   readStandby?: ReadStandby,
 ): void {
   // Build the command tree lazily, so that it includes commands that are added later.
-  const tree = () => commandTree(program, source.specs);
-  const { folder } = usualService(kind);
+  const tree = () => buildCommandTree(program, source.specs);
+  const { folder } = getServiceDefaults(kind);
   const files = {
     [folder]: 'The data folder of the service.',
     [join(folder, source.configName)]: 'The configuration file of the service.',
-    [placesOf(kind, 'administrator').environment]: 'The environment variables of the service.',
+    [getServiceFilePaths(kind, 'administrator').environment]: 'The environment variables of the service.',
   };
-  const seeAlso = programOf(kind === 'node' ? 'coordinator' : 'node');
+  const seeAlso = getProgramName(kind === 'node' ? 'coordinator' : 'node');
   const help: Help = {
-    manual: () => manPage(tree(), { version: packageVersion(), source, files, seeAlso }),
-    completion: (shell) => completionScript(shell, tree()),
+    manual: () => renderManPage(tree(), { version: packageVersion(), source, files, seeAlso }),
+    completion: (shell) => renderCompletionScript(shell, tree()),
   };
-  program.hook('preAction', (_program, command) => beforeCommand(command, kind, source));
+  program.hook('preAction', (_program, command) => selectFolderAndUser(command, kind, source));
   addServiceCommands(program, kind, source, help, readStandby);
   addHelpCommands(program, help);
 }
@@ -79,7 +79,7 @@ function domainFlags(kind: FolderKind, canBeStandby: boolean): Option[] {
     new Option('--tls-key <file>', "the certificate's key, if it is in a separate file"),
     new Option('--no-tls-cert', 'go back to certificates that Caddy obtains automatically'),
     new Option('--set <option=value>', 'write any option into the configuration; may be repeated').argParser<string[]>(
-      (value, earlier = []) => collected(value, earlier),
+      (value, earlier = []) => collectRepeatedFlag(value, earlier),
     ),
   ];
 }
@@ -92,7 +92,7 @@ function addServiceCommands(
   readStandby?: ReadStandby,
 ): void {
   const name = program.name();
-  const defaults = usualService(kind);
+  const defaults = getServiceDefaults(kind);
   const service = program
     .command('service')
     .description(`Run the ${kind} as a systemd service.`)
@@ -102,7 +102,7 @@ function addServiceCommands(
       .option('--root <folder>', 'treat this folder as the system root, and leave the running system unchanged')
       .option('--print', 'show what would be done without changing anything')
       .option(...JSON_FLAG);
-  const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[ROOT_VARIABLE] ?? '/');
+  const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[SERVICE_ROOT_VARIABLE] ?? '/');
 
   const dependentFlags = domainFlags(kind, readStandby !== undefined);
   const install = withFlags(service.command('install'))
@@ -155,14 +155,14 @@ function addServiceCommands(
     .addHelpText('after', example(`sudo ${name} service uninstall`))
     .action((flags: ServiceFlags) =>
       runCommand(async () => {
-        const { installedFiles, isPackaged, uninstallService } = await import('./service.js');
-        const { httpsFiles, uninstallHttps } = await import('./https.js');
-        const { readRecord } = await import('./https-plan.js');
+        const { listInstalledServiceFiles, isServiceFromDebPackage, uninstallService } = await import('./service.js');
+        const { listHttpsInstallFiles, uninstallHttps } = await import('./https.js');
+        const { readHttpsRecord } = await import('./https-plan.js');
         const root = rootOf(flags);
-        const hasHttps = readRecord(kind, root) !== undefined;
-        const unitFiles = hasHttps && isPackaged(kind, root) ? [] : installedFiles(kind, root);
-        const files = [...(hasHttps ? httpsFiles(kind) : []), ...unitFiles];
-        const folder = findService(kind, root)?.folder ?? defaults.folder;
+        const hasHttps = readHttpsRecord(kind, root) !== undefined;
+        const unitFiles = hasHttps && isServiceFromDebPackage(kind, root) ? [] : listInstalledServiceFiles(kind, root);
+        const files = [...(hasHttps ? listHttpsInstallFiles(kind) : []), ...unitFiles];
+        const folder = findInstalledService(kind, root)?.folder ?? defaults.folder;
         const restored = flags.print ? [] : await uninstallHttps({ kind, root, folder }, source);
         if (!flags.print) uninstallService(kind, root, unitFiles);
         printResult(flags, { removed: !flags.print, files, folder, restored }, () => [
@@ -180,7 +180,7 @@ function addServiceCommands(
 /**
  * Formats the output of --print. Everything except the unit is a comment, so the output can be saved as a unit file.
  */
-function planText({ user, folder, files }: Plan): string[] {
+function planText({ user, folder, files }: ServiceInstallPlan): string[] {
   if (files.length === 0) return ["# Nothing was changed. The package's unit would be used."];
   return [
     `# Nothing was changed. The folder ${folder} would be given to the user ${user}, and these files written:`,
@@ -190,8 +190,8 @@ function planText({ user, folder, files }: Plan): string[] {
   ];
 }
 
-function installedText({ kind, user, folder, root }: Plan): string[] {
-  const name = programOf(kind);
+function installedText({ kind, user, folder, root }: ServiceInstallPlan): string[] {
+  const name = getProgramName(kind);
   const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind) : undefined;
   const init = `sudo ${name} init ${kind === 'node' ? '--name "YOUR INSTITUTION"' : '--network YOUR-NETWORK'}`;
   const drains = kind === 'node' && existing !== undefined && existing.info.onTerminate === undefined;
@@ -209,7 +209,7 @@ function installedText({ kind, user, folder, root }: Plan): string[] {
 
 function addHelpCommands(program: Command, help: Help): void {
   const name = program.name();
-  const uses: Record<Shell, string> = {
+  const uses: Record<CompletionShell, string> = {
     bash: `source <(${name} completion bash)`,
     zsh: `source <(${name} completion zsh)`,
     fish: `${name} completion fish | source`,
@@ -226,7 +226,7 @@ function addHelpCommands(program: Command, help: Help): void {
     .command('completion')
     .description('Print a shell completion script for commands, flags and option names.')
     .addHelpText('after', example(uses.bash));
-  for (const shell of SHELLS) {
+  for (const shell of COMPLETION_SHELLS) {
     printing(completion.command(shell), () => help.completion(shell))
       .description(`Print the completion script for ${shell}.`)
       .addHelpText('after', example(uses[shell]));

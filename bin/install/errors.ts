@@ -70,7 +70,7 @@ export const serviceErrors = defineErrors('service', {
   'no-caddy': {
     kind: 'unavailable',
     say: '--domain needs the web server Caddy, but {reason}; nothing was changed.',
-    mend: 'Install it (on Debian or Ubuntu: sudo apt install caddy), and run the command again. docs/PROXY.md covers other proxies.',
+    mend: 'Install it (on Debian or Ubuntu: sudo apt install caddy), and run the command again. docs/operate/proxy.md covers other proxies.',
   },
   'caddy-conflict': {
     kind: 'conflict',

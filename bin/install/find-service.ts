@@ -5,21 +5,21 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
-import { placesOf, readUnit } from './service-files.js';
+import { getServiceFilePaths, parseSystemdUnit } from './service-files.js';
 
 /** Environment variable that overrides the system root `/`, for image builds and tests. */
-export const ROOT_VARIABLE = 'GALAXY_SERVICE_ROOT';
+export const SERVICE_ROOT_VARIABLE = 'GALAXY_SERVICE_ROOT';
 
-export type FoundService = NonNullable<ReturnType<typeof readUnit>>;
+export type InstalledService = NonNullable<ReturnType<typeof parseSystemdUnit>>;
 
 /**
  * Returns the installed service's settings, or undefined if there is no unit. The paths are not prefixed with `root`.
  */
-export function findService(kind: FolderKind, root: string): FoundService | undefined {
-  const own = join(root, placesOf(kind, 'administrator').unit);
-  const unit = textOf(own) ?? textOf(join(root, placesOf(kind, 'package').unit));
+export function findInstalledService(kind: FolderKind, root: string): InstalledService | undefined {
+  const own = join(root, getServiceFilePaths(kind, 'administrator').unit);
+  const unit = tryReadTextFile(own) ?? tryReadTextFile(join(root, getServiceFilePaths(kind, 'package').unit));
   if (unit === undefined) return undefined;
-  return readUnit([unit, ...dropIns(`${own}.d`).map((file) => textOf(file) ?? '')]);
+  return parseSystemdUnit([unit, ...dropIns(`${own}.d`).map((file) => tryReadTextFile(file) ?? '')]);
 }
 
 function dropIns(folder: string): string[] {
@@ -34,7 +34,7 @@ function dropIns(folder: string): string[] {
 }
 
 /** Reads a text file, or returns undefined on any error. An unreadable unit must not prevent commands from running. */
-export function textOf(file: string): string | undefined {
+export function tryReadTextFile(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8');
   } catch {

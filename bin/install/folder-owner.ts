@@ -5,7 +5,7 @@
  * A command without path arguments drops all privileges, so it sees what the service would see. Any other command may
  * refer to a path that only root can access, such as a wrapper or backup. It is re-run as the owner with
  * CAP_DAC_OVERRIDE, so individual commands need no special handling. `start` never keeps that capability, because jobs
- * would inherit it. See docs/decisions/039-installing.md for the alternatives.
+ * would inherit it. See docs/design/decisions/039-installing.md for the alternatives.
  */
 import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -13,11 +13,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { serviceErrors } from './errors.js';
-import { type Account, attempt, findAccount, groupsOf, startInPlace } from './system.js';
+import {
+  findSystemUser,
+  getSystemGroupIds,
+  type SystemUser,
+  spawnWithInheritedStdio,
+  trySystemCommand,
+} from './system.js';
 
-export interface Work {
+export interface OwnerSwitchRequest {
   folder: string;
-  owner: Account;
+  owner: SystemUser;
   /** Whether the command is `start`, which runs the server itself. */
   isStart: boolean;
   /** Whether the command line has an argument that may be a path. */
@@ -30,11 +36,11 @@ const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGWINCH']
  * Returns the folder's owner, or undefined if the folder is missing or belongs to root. Also checks folder.json,
  * because a mount point may belong to root while its contents do not.
  */
-export function ownerOf(folder: string, root: string): Account | undefined {
+export function findNonRootOwner(folder: string, root: string): SystemUser | undefined {
   for (const path of [folder, join(folder, 'folder.json')]) {
     try {
       const { uid, gid } = statSync(path);
-      if (uid !== 0) return findAccount(uid, root) ?? { name: String(uid), uid, gid, home: '/nonexistent' };
+      if (uid !== 0) return findSystemUser(uid, root) ?? { name: String(uid), uid, gid, home: '/nonexistent' };
     } catch {
       // The command itself reports any problem with the folder.
     }
@@ -47,8 +53,13 @@ export function ownerOf(folder: string, root: string): Account | undefined {
  * @returns the child's exit code, or undefined if this process should continue
  * @throws `service/out-of-reach`, `service/cannot-switch`
  */
-export async function becomeOwner({ folder, owner, isStart, mayNamePlaces }: Work): Promise<number | undefined> {
-  const groups = groupsOf(owner);
+export async function switchToFolderOwner({
+  folder,
+  owner,
+  isStart,
+  mayNamePlaces,
+}: OwnerSwitchRequest): Promise<number | undefined> {
+  const groups = getSystemGroupIds(owner);
   const switching = <T>(work: () => T): T => {
     try {
       return work();
@@ -70,7 +81,7 @@ export async function becomeOwner({ folder, owner, isStart, mayNamePlaces }: Wor
   if (!isStart && (mayNamePlaces || unreadablePath !== undefined)) {
     const launcher = buildSetprivCommand(owner);
     // If setpriv is missing or a container denies the capability, fall back to the owner's plain permissions.
-    if (attempt([...launcher, 'true']).problem === undefined) return runAgain(launcher);
+    if (trySystemCommand([...launcher, 'true']).problem === undefined) return runAgain(launcher);
   }
   if (unreadablePath !== undefined)
     throw serviceErrors('out-of-reach', { folder, user: owner.name, path: unreadablePath });
@@ -88,14 +99,14 @@ function canRead(path: string): boolean {
 }
 
 /** Switches HOME and related variables to the owner's, so that child programs do not write to root's home folder. */
-function useOwnerEnvironment({ name, home }: Account): void {
+function useOwnerEnvironment({ name, home }: SystemUser): void {
   for (const variable of Object.keys(process.env)) {
     if (/^(XDG_\w+_HOME|XDG_RUNTIME_DIR|npm_config_(cache|userconfig))$/.test(variable)) delete process.env[variable];
   }
   Object.assign(process.env, { HOME: home, USER: name, LOGNAME: name });
 }
 
-function buildSetprivCommand({ uid }: Account): string[] {
+function buildSetprivCommand({ uid }: SystemUser): string[] {
   return [
     'setpriv',
     ...['--reuid', String(uid), '--inh-caps', '+dac_override', '--ambient-caps', '+dac_override'],
@@ -109,7 +120,7 @@ function buildSetprivCommand({ uid }: Account): string[] {
  * Re-runs this command through the launcher and returns its exit code. There is no timeout, as commands have their own.
  */
 function runAgain(launcher: readonly string[]): Promise<number> {
-  const child = startInPlace([...launcher, process.execPath, ...process.execArgv, ...process.argv.slice(1)]);
+  const child = spawnWithInheritedStdio([...launcher, process.execPath, ...process.execArgv, ...process.argv.slice(1)]);
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => child.kill(signal));
   return new Promise((resolve, reject) => {
     child.once('error', reject);

@@ -3,32 +3,32 @@ import { join } from 'node:path';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import type { OptionSource } from '../cli/options.js';
-import { CADDYFILE, PRIVATE_ADMIN, sitePath } from './caddy.js';
-import { httpsFiles, installHttps } from './https.js';
-import { type HttpsFlags, type HttpsPlan, planHttps, type StandbySeed } from './https-plan.js';
-import { publicPorts } from './https-settings.js';
-import type { Plan } from './service.js';
-import { programOf } from './service-files.js';
-import { problemOfAddress } from './service-process.js';
-import { isSystemdAt } from './system.js';
+import { CADDY_ADMIN_SOCKET_OPTION, CADDYFILE, getCaddySitePath } from './caddy.js';
+import { installHttps, listHttpsInstallFiles } from './https.js';
+import { type HttpsFlags, type HttpsPlan, planHttps, type StandbySetupData } from './https-plan.js';
+import { listPublicPorts } from './https-settings.js';
+import type { ServiceInstallPlan } from './service.js';
+import { getProgramName } from './service-files.js';
+import { findHttpsUrlProblem } from './service-process.js';
+import { isSystemdRunning } from './system.js';
 
 export async function setUpHttps(
-  service: Plan,
+  service: ServiceInstallPlan,
   source: OptionSource<OptionSpecs>,
   flags: HttpsFlags & { print?: boolean },
-  standby?: StandbySeed,
+  standby?: StandbySetupData,
 ): Promise<{ result: object; text: string[] }> {
   const { kind, root, user, folder } = service;
   const plan = planHttps(service, source, flags, standby);
   const { record, options, site } = plan;
   const url = `https://${record.domain}`;
-  const ports = publicPorts(kind, record, options);
-  const planned = { url, options, site, ports, files: httpsFiles(kind), started: false, warnings: [] };
+  const ports = listPublicPorts(kind, record, options);
+  const planned = { url, options, site, ports, files: listHttpsInstallFiles(kind), started: false, warnings: [] };
   if (flags.print) return { result: planned, text: previewText(service, plan) };
 
   const { isAdminOpen } = await installHttps(service, source, plan);
-  const started = isSystemdAt(root);
-  const problem = started ? await problemOfAddress(url) : null;
+  const started = isSystemdRunning(root);
+  const problem = started ? await findHttpsUrlProblem(url) : null;
   const warnings: string[] = [];
   if (problem !== null) {
     warnings.push(
@@ -42,10 +42,10 @@ export async function setUpHttps(
   }
   if (isAdminOpen) {
     warnings.push(
-      `Every local process, including a user's job, can reconfigure Caddy. Add \`${PRIVATE_ADMIN}\` to the global options in ${CADDYFILE}, and restart Caddy.`,
+      `Every local process, including a user's job, can reconfigure Caddy. Add \`${CADDY_ADMIN_SOCKET_OPTION}\` to the global options in ${CADDYFILE}, and restart Caddy.`,
     );
   }
-  const name = programOf(kind);
+  const name = getProgramName(kind);
   const text = [
     `The service ${name} ${started ? 'runs' : 'will run'} as ${user} on ${folder}, behind Caddy at ${url}`,
     ...record.changes.map(({ option, after }) => `  ${option}: ${JSON.stringify(after)}`),
@@ -61,7 +61,7 @@ export async function setUpHttps(
   return { result: { ...planned, started, warnings }, text };
 }
 
-function nextSteps({ kind, root, folder }: Plan): string[] {
+function nextSteps({ kind, root, folder }: ServiceInstallPlan): string[] {
   if (kind === 'node') {
     return [
       "Join a network: sudo galaxy-node join 'INVITATION'",
@@ -76,11 +76,11 @@ function nextSteps({ kind, root, folder }: Plan): string[] {
 }
 
 /** Formats the HTTPS part of --print as comments, so that the whole output can still be saved as a unit file. */
-function previewText({ kind }: Plan, { record, options, site }: HttpsPlan): string[] {
+function previewText({ kind }: ServiceInstallPlan, { record, options, site }: HttpsPlan): string[] {
   return [
     `${record.configFile} would have these options:`,
     ...Object.entries(options).map(([option, value]) => `  ${option}: ${JSON.stringify(value)}`),
-    `${CADDYFILE} would import ${sitePath(kind)}:`,
+    `${CADDYFILE} would import ${getCaddySitePath(kind)}:`,
     ...site.split('\n').map((line) => `  ${line}`),
   ].map((line) => `# ${line}`.trimEnd());
 }

@@ -4,25 +4,25 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual, parseEnv } from 'node:util';
 import { z } from 'zod';
-import { environmentName, loadConfig, type OptionSpecs } from '../../protocol/runtime/config/config.js';
+import { loadConfig, type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type FolderKind, folderErrors } from '../../protocol/runtime/data-folder.js';
-import { reasonText } from '../../protocol/runtime/errors.js';
+import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { type OptionSource, setFlags } from '../cli/options.js';
+import { type OptionSource, parseSetFlags } from '../cli/options.js';
 import { serviceErrors } from './errors.js';
-import { findService, textOf } from './find-service.js';
+import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
-  type Certificate,
-  domainsOf,
-  hostOf,
-  httpsOptions,
-  type Names,
+  deriveHttpsOptions,
+  listSiteDomains,
+  type OptionValueMap,
   parseDomain,
-  siteText,
-  type Values,
+  renderCaddySite,
+  type SiteDomains,
+  stripDomainPort,
+  type TlsCertificateFiles,
 } from './https-settings.js';
-import type { Plan } from './service.js';
-import { placesOf, programOf } from './service-files.js';
+import type { ServiceInstallPlan } from './service.js';
+import { getProgramName, getServiceFilePaths } from './service-files.js';
 
 export interface HttpsFlags {
   domain: string;
@@ -38,10 +38,10 @@ export interface HttpsFlags {
   set?: string[];
 }
 
-export interface StandbySeed {
+export interface StandbySetupData {
   key: NodeKey;
   roster: string;
-  options: Values;
+  options: OptionValueMap;
 }
 
 const recordSchema = z.object({
@@ -55,26 +55,26 @@ const recordSchema = z.object({
 /**
  * The changes made by an HTTPS installation, read by the next one and by `uninstall`. Paths omit the `--root` prefix.
  */
-export type HttpsRecord = z.infer<typeof recordSchema>;
+export type HttpsInstallRecord = z.infer<typeof recordSchema>;
 
 export interface HttpsPlan {
-  record: HttpsRecord;
+  record: HttpsInstallRecord;
   /** The option values that must be in effect after installation. */
-  options: Values;
+  options: OptionValueMap;
   /**
    * The subset of `options` that configures a new node or coordinator. These are not reverted when HTTPS is removed.
    */
-  initial: Values;
+  initial: OptionValueMap;
   site: string;
-  standby: StandbySeed | undefined;
+  standby: StandbySetupData | undefined;
 }
 
-export function recordPath(kind: FolderKind): string {
-  return `/etc/distributed-galaxy/${programOf(kind)}.https.json`;
+export function getHttpsRecordPath(kind: FolderKind): string {
+  return `/etc/distributed-galaxy/${getProgramName(kind)}.https.json`;
 }
 
-export function readRecord(kind: FolderKind, root: string): HttpsRecord | undefined {
-  const file = join(root, recordPath(kind));
+export function readHttpsRecord(kind: FolderKind, root: string): HttpsInstallRecord | undefined {
+  const file = join(root, getHttpsRecordPath(kind));
   if (!existsSync(file)) return undefined;
   try {
     return recordSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
@@ -86,12 +86,19 @@ export function readRecord(kind: FolderKind, root: string): HttpsRecord | undefi
 /**
  * Returns the pre-installation values of the changed options, except those that the administrator has changed since.
  */
-export function formerOptions({ changes }: Pick<HttpsRecord, 'changes'>, current: Values): Values {
+export function getOptionsToRestore(
+  { changes }: Pick<HttpsInstallRecord, 'changes'>,
+  current: OptionValueMap,
+): OptionValueMap {
   const untouched = changes.filter(({ option, after }) => isDeepStrictEqual(current[option], after));
   return Object.fromEntries(untouched.map(({ option, before }) => [option, before]));
 }
 
-export function optionsInFile(source: OptionSource<OptionSpecs>, file: string, flags: Values = {}): Values {
+export function loadOptionsFromFile(
+  source: OptionSource<OptionSpecs>,
+  file: string,
+  flags: OptionValueMap = {},
+): OptionValueMap {
   return loadConfig(source.specs, {
     file,
     mayLackFile: true,
@@ -106,21 +113,21 @@ export function optionsInFile(source: OptionSource<OptionSpecs>, file: string, f
  * @throws `service/bad-domain`, `bad-certificate`, `option-conflict`, `shared-domain`, `folder/…`, `config/…`
  */
 export function planHttps(
-  { kind, root, folder }: Pick<Plan, 'kind' | 'root' | 'folder'>,
+  { kind, root, folder }: Pick<ServiceInstallPlan, 'kind' | 'root' | 'folder'>,
   source: OptionSource<OptionSpecs>,
   flags: HttpsFlags,
-  standby?: StandbySeed,
+  standby?: StandbySetupData,
 ): HttpsPlan {
   const domain = parseDomain(flags.domain);
   const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind).info : undefined;
   if (existing && standby && existing.enrolment !== standby.roster) {
     throw folderErrors('already-initialised', { folder, kind });
   }
-  const configFile = findService(kind, root)?.config ?? join(folder, source.configName);
-  const last = readRecord(kind, root);
-  const current = optionsInFile(source, join(root, configFile));
-  const given: Values = {
-    ...setFlags(source, flags),
+  const configFile = findInstalledService(kind, root)?.config ?? join(folder, source.configName);
+  const last = readHttpsRecord(kind, root);
+  const current = loadOptionsFromFile(source, join(root, configFile));
+  const given: OptionValueMap = {
+    ...parseSetFlags(source, flags),
     ...(flags.name !== undefined && { name: flags.name }),
     ...(flags.network !== undefined && { networkName: flags.network }),
   };
@@ -129,7 +136,10 @@ export function planHttps(
   }
   if ('dataFolder' in given) throw conflict('dataFolder', given.dataFolder, 'a service takes its folder from --data');
   const initial = { ...(existing ? {} : standby?.options), ...given };
-  const own = optionsInFile(source, join(root, configFile), { ...(last && formerOptions(last, current)), ...initial });
+  const own = loadOptionsFromFile(source, join(root, configFile), {
+    ...(last && getOptionsToRestore(last, current)),
+    ...initial,
+  });
 
   // Keep a coordinator's existing HTTPS host as the network's name: users and members know it, and a standby inherits
   // it.
@@ -140,21 +150,21 @@ export function planHttps(
   if (shared === domain && (kind === 'node' || standby || existing?.enrolment)) {
     throw serviceErrors('shared-domain', { domain });
   }
-  const names: Names = { domain, networkDomain: shared === domain ? undefined : shared };
+  const names: SiteDomains = { domain, networkDomain: shared === domain ? undefined : shared };
 
-  const needed = httpsOptions(kind, names, own);
+  const needed = deriveHttpsOptions(kind, names, own);
   for (const option of ['listen', 'publicUrl']) {
     if (option in given && given[option] !== needed[option]) {
       throw conflict(option, given[option], `--domain needs ${needed[option]}`);
     }
   }
   const options = { ...Object.fromEntries(Object.keys(initial).map((option) => [option, own[option]])), ...needed };
-  refuseOverrides(join(root, placesOf(kind, 'administrator').environment), source.prefix, options);
+  refuseOverrides(join(root, getServiceFilePaths(kind, 'administrator').environment), source.prefix, options);
   const changes = Object.entries(needed)
     .map(([option, after]) => ({ option, before: own[option], after }))
     .filter(({ before, after }) => !isDeepStrictEqual(before, after));
   const certificate = certificateFor(names, flags, last?.certificate, root);
-  const site = siteText(kind, names, String(needed.listen), certificate);
+  const site = renderCaddySite(kind, names, String(needed.listen), certificate);
   return { record: { ...names, certificate, configFile, changes }, options, initial, site, standby };
 }
 
@@ -165,20 +175,20 @@ function conflict(option: string, value: unknown, reason: string): Error {
 /**
  * Throws if the service's environment file overrides a planned option, which could leave the plain HTTP port public.
  */
-function refuseOverrides(file: string, prefix: string, options: Values): void {
-  const environment = parseEnv(textOf(file) ?? '');
+function refuseOverrides(file: string, prefix: string, options: OptionValueMap): void {
+  const environment = parseEnv(tryReadTextFile(file) ?? '');
   for (const [option, value] of Object.entries(options)) {
-    const variable = environmentName(prefix, option);
+    const variable = toEnvironmentVariableName(prefix, option);
     if (variable in environment) throw conflict(option, value, `${variable} in ${file} overrides it`);
   }
 }
 
 function certificateFor(
-  names: Names,
+  names: SiteDomains,
   { tlsCert, tlsKey }: HttpsFlags,
-  last: Certificate | undefined,
+  last: TlsCertificateFiles | undefined,
   root: string,
-): Certificate | undefined {
+): TlsCertificateFiles | undefined {
   const certFile = tlsCert ?? last?.cert ?? false;
   const certificateError = (reason: string) => serviceErrors('bad-certificate', { reason });
   if (tlsKey !== undefined && !tlsCert) throw certificateError('--tls-key needs --tls-cert');
@@ -190,14 +200,16 @@ function certificateFor(
     try {
       return parse(readFileSync(join(root, file), 'utf8'));
     } catch (cause) {
-      throw certificateError(`no ${what} could be read from ${file} (${reasonText(cause)})`);
+      throw certificateError(`no ${what} could be read from ${file} (${getErrorMessage(cause)})`);
     }
   };
   const parsed = read(cert, 'certificate', (pem) => new X509Certificate(pem));
   if (!parsed.checkPrivateKey(read(key, 'key', createPrivateKey)))
     throw certificateError(`${key} is not the key of ${cert}`);
   if (new Date(parsed.validTo) < new Date()) throw certificateError(`${cert} expired on ${parsed.validTo}`);
-  const domains = domainsOf(names).filter((domain) => parsed.checkHost(hostOf(domain), { subject: 'never' }));
-  if (domains.length === 0) throw certificateError(`${cert} is not valid for ${domainsOf(names).join(' or ')}`);
+  const domains = listSiteDomains(names).filter((domain) =>
+    parsed.checkHost(stripDomainPort(domain), { subject: 'never' }),
+  );
+  if (domains.length === 0) throw certificateError(`${cert} is not valid for ${listSiteDomains(names).join(' or ')}`);
   return { cert, key, domains };
 }

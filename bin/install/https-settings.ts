@@ -4,25 +4,25 @@ import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { serviceErrors } from './errors.js';
-import { programOf } from './service-files.js';
+import { getProgramName } from './service-files.js';
 
-export type Values = Record<string, unknown>;
+export type OptionValueMap = Record<string, unknown>;
 
-export interface Names {
+export interface SiteDomains {
   /** The DNS name that points only to this machine, optionally with a port. */
   domain: string;
   /** The network's DNS name, which may also point to other machines. It may include a port. */
   networkDomain?: string | undefined;
 }
 
-export interface Certificate {
+export interface TlsCertificateFiles {
   cert: string;
   key: string;
   /** The host names of this machine that the certificate covers. */
   domains: string[];
 }
 
-export const SITE_MARK = '# Part of Distributed Galaxy.';
+export const CADDY_SITE_MARKER = '# Part of Distributed Galaxy.';
 
 const WEB_PORTS: Record<FolderKind, number> = { node: 8080, coordinator: 8070 };
 const PEER_PORTS: Record<FolderKind, Record<string, number>> = {
@@ -44,30 +44,30 @@ export function parseDomain(text: string): string {
   return port === '443' ? host : `${host}:${port}`;
 }
 
-export function hostOf(domain: string): string {
+export function stripDomainPort(domain: string): string {
   return domain.replace(/:\d+$/, '');
 }
 
-export function domainsOf({ domain, networkDomain }: Names): string[] {
+export function listSiteDomains({ domain, networkDomain }: SiteDomains): string[] {
   return networkDomain === undefined ? [domain] : [domain, networkDomain];
 }
 
-function caddyPorts(names: Names): number[] {
-  return [80, ...domainsOf(names).map((domain) => Number(domain.split(':')[1] ?? 443))];
+function caddyPorts(names: SiteDomains): number[] {
+  return [80, ...listSiteDomains(names).map((domain) => Number(domain.split(':')[1] ?? 443))];
 }
 
 /** The options that HTTPS needs. Ports, proxies and announced addresses that the administrator chose in `own` are kept. */
-export function httpsOptions(kind: FolderKind, names: Names, own: Values): Values {
+export function deriveHttpsOptions(kind: FolderKind, names: SiteDomains, own: OptionValueMap): OptionValueMap {
   const { host, port } = splitHostPort(String(own.listen));
   const loopback = host.startsWith('127.') && isLoopbackHost(host) ? host : '127.0.0.1';
-  const options: Values = {
+  const options: OptionValueMap = {
     listen: `${loopback}:${[0, 443, ...caddyPorts(names)].includes(port) ? WEB_PORTS[kind] : port}`,
     publicUrl: `https://${kind === 'coordinator' ? (names.networkDomain ?? names.domain) : names.domain}`,
     trustedProxies: [...new Set([...(own.trustedProxies as string[]), '127.0.0.1/32'])],
   };
   for (const [group, fixedPort] of Object.entries(PEER_PORTS[kind])) {
     const listen = (own[`${group}.listen`] as string[]).map((one) => one.replace(/\/tcp\/0$/, `/tcp/${fixedPort}`));
-    const byName = listen.map((one) => one.replace(/^\/ip([46])\/[^/]+/, `/dns$1/${hostOf(names.domain)}`));
+    const byName = listen.map((one) => one.replace(/^\/ip([46])\/[^/]+/, `/dns$1/${stripDomainPort(names.domain)}`));
     const announced = own[`${group}.announce`] as string[];
     options[`${group}.listen`] = listen;
     options[`${group}.announce`] = announced.length > 0 ? announced : [...new Set(byName)];
@@ -76,7 +76,7 @@ export function httpsOptions(kind: FolderKind, names: Names, own: Values): Value
 }
 
 /** The TCP ports that the firewall must admit. */
-export function publicPorts(kind: FolderKind, names: Names, options: Values): number[] {
+export function listPublicPorts(kind: FolderKind, names: SiteDomains, options: OptionValueMap): number[] {
   const addresses = Object.keys(PEER_PORTS[kind]).flatMap((group) => options[`${group}.listen`] as string[]);
   const peerPorts = addresses.flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? []);
   return [...new Set([...caddyPorts(names), ...peerPorts.map(Number)])];
@@ -86,7 +86,12 @@ export function publicPorts(kind: FolderKind, names: Names, options: Values): nu
  * Renders the Caddy site. Caddy's defaults already stream bodies, proxy WebSockets and replace a client's X-Forwarded
  * headers.
  */
-export function siteText(kind: FolderKind, names: Names, listen: string, certificate?: Certificate): string {
+export function renderCaddySite(
+  kind: FolderKind,
+  names: SiteDomains,
+  listen: string,
+  certificate?: TlsCertificateFiles,
+): string {
   const tls = (domain: string) => {
     if (certificate?.domains.includes(domain)) return `\ttls "${certificate.cert}" "${certificate.key}"\n`;
     if (domain === names.domain) return '';
@@ -96,7 +101,7 @@ export function siteText(kind: FolderKind, names: Names, listen: string, certifi
     err_msg: `The Galaxy ${kind} is not responding. Try again shortly.`,
     err_code: 502001,
   });
-  const sites = domainsOf(names).map(
+  const sites = listSiteDomains(names).map(
     (domain) => `${domain} {
 ${tls(domain)}	reverse_proxy ${listen} {
 		transport http {
@@ -113,5 +118,8 @@ ${tls(domain)}	reverse_proxy ${listen} {
 }
 `,
   );
-  return [`${SITE_MARK} \`${programOf(kind)} service install --domain\` replaces this file.`, ...sites].join('\n');
+  return [
+    `${CADDY_SITE_MARKER} \`${getProgramName(kind)} service install --domain\` replaces this file.`,
+    ...sites,
+  ].join('\n');
 }

@@ -1,9 +1,9 @@
 /** The contents and paths of the systemd service files, shared by `service install` and the Debian package. No I/O. */
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
-import type { Shell } from '../cli/help/completion.js';
+import type { CompletionShell } from '../cli/help/completion.js';
 import { serviceErrors } from './errors.js';
 
-export interface Service {
+export interface SystemdService {
   kind: FolderKind;
   user: string;
   folder: string;
@@ -20,16 +20,16 @@ export interface ServiceFile {
 }
 
 /** Who installed the service files: the Debian package (under /usr) or an administrator (under /etc and /usr/local). */
-export type Origin = 'package' | 'administrator';
+export type ServiceFileOrigin = 'package' | 'administrator';
 
-export const UNIT_MARK =
+export const GENERATED_UNIT_MARKER =
   '# Part of Distributed Galaxy, and replaced with it. Keep your own changes apart: systemctl edit';
 /** First systemd version that supports DelegateSubgroup. Older ones warn about it, and Delegate alone is of no use. */
-export const JOB_GROUPS_FROM_SYSTEMD = 254;
-export const JOB_GROUPS = '# A control group for each job.\n[Service]\nDelegate=yes\nDelegateSubgroup=node\n';
-export const SERVICE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+export const JOB_CGROUPS_SYSTEMD_MIN = 254;
+export const JOB_CGROUPS_DROP_IN = '# A control group for each job.\n[Service]\nDelegate=yes\nDelegateSubgroup=node\n';
+export const SYSTEMD_DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-export function programOf(kind: FolderKind): string {
+export function getProgramName(kind: FolderKind): string {
   return `galaxy-${kind}`;
 }
 
@@ -37,16 +37,16 @@ export function programOf(kind: FolderKind): string {
  * Returns a service's default user and data folder. The programs have separate users, so that jobs cannot read the
  * coordinator's key.
  */
-export function usualService(kind: FolderKind): Pick<Service, 'kind' | 'user' | 'folder'> {
-  return { kind, user: programOf(kind), folder: `/var/lib/${programOf(kind)}` };
+export function getServiceDefaults(kind: FolderKind): Pick<SystemdService, 'kind' | 'user' | 'folder'> {
+  return { kind, user: getProgramName(kind), folder: `/var/lib/${getProgramName(kind)}` };
 }
 
-export function placesOf(kind: FolderKind, origin: Origin) {
-  const program = programOf(kind);
+export function getServiceFilePaths(kind: FolderKind, origin: ServiceFileOrigin) {
+  const program = getProgramName(kind);
   const isPackage = origin === 'package';
   const system = isPackage ? '/usr/lib' : '/etc';
   const share = isPackage ? '/usr/share' : '/usr/local/share';
-  const completion: Record<Shell, string> = {
+  const completion: Record<CompletionShell, string> = {
     bash: `${share}/bash-completion/completions/${program}`,
     zsh: `${share}/zsh/${isPackage ? 'vendor-completions' : 'site-functions'}/_${program}`,
     fish: `${share}/fish/vendor_completions.d/${program}.fish`,
@@ -65,11 +65,13 @@ export function placesOf(kind: FolderKind, origin: Origin) {
  * Renders the systemd unit.
  * @throws `service/bad-path`
  */
-export function unitText({ kind, user, folder, command, programsFolder }: Service): string {
-  const program = programOf(kind);
+export function renderSystemdUnit({ kind, user, folder, command, programsFolder }: SystemdService): string {
+  const program = getProgramName(kind);
   const path =
-    programsFolder === undefined ? [] : [`Environment=${quoteUnitWord(`PATH=${programsFolder}:${SERVICE_PATH}`)}`];
-  return `${UNIT_MARK} ${program}
+    programsFolder === undefined
+      ? []
+      : [`Environment=${quoteUnitWord(`PATH=${programsFolder}:${SYSTEMD_DEFAULT_PATH}`)}`];
+  return `${GENERATED_UNIT_MARKER} ${program}
 [Unit]
 Description=Galaxy ${kind}
 After=network-online.target time-sync.target
@@ -81,7 +83,7 @@ StartLimitBurst=10
 
 [Service]
 ${[`User=${user}`, ...path].join('\n')}
-EnvironmentFile=-${placesOf(kind, 'administrator').environment}
+EnvironmentFile=-${getServiceFilePaths(kind, 'administrator').environment}
 ExecStart=${[...command, 'start', '--data', folder].map(quoteUnitWord).join(' ')}
 ExecReload=/bin/sh -c "kill -HUP $MAINPID"
 # Restart after a crash, but not after a command stopped the program with exit code 0.
@@ -116,13 +118,13 @@ AmbientCapabilities=CAP_NET_BIND_SERVICE`,
  * Renders the systemd-sysusers entry. The user has no home folder, because all state is in the data folder.
  * @throws `service/bad-user`
  */
-export function userText({ kind, user }: Pick<Service, 'kind' | 'user'>): string {
+export function renderSysusersEntry({ kind, user }: Pick<SystemdService, 'kind' | 'user'>): string {
   if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw serviceErrors('bad-user', { user });
   return `u ${user} - "Galaxy ${kind}" /nonexistent\n`;
 }
 
-export function environmentText(kind: FolderKind): string {
-  const program = programOf(kind);
+export function renderEnvironmentFile(kind: FolderKind): string {
+  const program = getProgramName(kind);
   return `# The environment of the service ${program}, as NAME=value. Only root can read this file, so it may hold secrets.
 # The options are in ${program}.yml in the data folder; \`man ${program}\` names the variable that overrides each.
 # Run \`systemctl restart ${program}\` after a change.
@@ -140,7 +142,9 @@ function quoteUnitWord(text: string): string {
  * Parses the user, data folder and configuration file from a unit followed by its drop-ins. Returns undefined if no
  * data folder is set.
  */
-export function readUnit(texts: readonly string[]): { user?: string; folder: string; config?: string } | undefined {
+export function parseSystemdUnit(
+  texts: readonly string[],
+): { user?: string; folder: string; config?: string } | undefined {
   const lines = texts
     .join('\n')
     .replace(/^\s*[#;].*$/gm, '')

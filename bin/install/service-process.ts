@@ -4,17 +4,17 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import type { InForce } from '../../protocol/runtime/config/live-options.js';
-import { askControl, callControl } from '../../protocol/runtime/control.js';
+import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
+import { callControl, callControlWithTimeout } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { reasonText } from '../../protocol/runtime/errors.js';
+import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { serviceErrors } from './errors.js';
-import type { Values } from './https-settings.js';
-import { programOf, type Service } from './service-files.js';
-import { isActive, run } from './system.js';
+import type { OptionValueMap } from './https-settings.js';
+import { getProgramName, type SystemdService } from './service-files.js';
+import { isSystemdUnitActive, runSystemCommand } from './system.js';
 
-type Target = Pick<Service, 'kind' | 'folder'>;
+type Target = Pick<SystemdService, 'kind' | 'folder'>;
 
 const STOP_MS = 180_000;
 /** Startup timeout. It is long because the program may have to upgrade its data folder first. */
@@ -27,23 +27,25 @@ const POLL_MS = 250;
  * Ensures that the service is running with these options, restarting it only if they differ.
  * @throws `service/not-started`, `service/option-conflict`
  */
-export async function runService(service: Target, options: Values): Promise<void> {
-  const unit = programOf(service.kind);
+export async function ensureServiceRunning(service: Target, options: OptionValueMap): Promise<void> {
+  const unit = getProgramName(service.kind);
   const queryOptions = () =>
-    askControl(service.folder, 'options').catch(() => undefined) as Promise<InForce | undefined>;
-  const differing = (effective: InForce | undefined) =>
+    callControlWithTimeout(service.folder, 'options').catch(() => undefined) as Promise<EffectiveConfig | undefined>;
+  const differing = (effective: EffectiveConfig | undefined) =>
     Object.keys(options).find((option) => !isDeepStrictEqual(effective?.options[option]?.value, options[option]));
-  if (isActive(unit) && differing(await queryOptions()) === undefined) return;
+  if (isSystemdUnitActive(unit) && differing(await queryOptions()) === undefined) return;
 
   await stopService(service);
-  run(['systemctl', 'start', `${unit}.service`], { timeout: START_MS });
-  let effective: InForce | undefined;
+  runSystemCommand(['systemctl', 'start', `${unit}.service`], { timeout: START_MS });
+  let effective: EffectiveConfig | undefined;
   await poll(START_MS, async () => {
     effective = await queryOptions();
-    return effective !== undefined || !isActive(unit);
+    return effective !== undefined || !isSystemdUnitActive(unit);
   });
   if (effective === undefined) {
-    const reason = isActive(unit) ? 'it is not responding' : 'it exited. Another program may be using one of its ports';
+    const reason = isSystemdUnitActive(unit)
+      ? 'it is not responding'
+      : 'it exited. Another program may be using one of its ports';
     throw serviceErrors('not-started', { unit, reason });
   }
   const option = differing(effective);
@@ -64,11 +66,11 @@ export async function stopService({ kind, folder }: Target): Promise<void> {
     if (!(await hasExited()))
       throw serviceErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
   }
-  run(['systemctl', 'stop', `${programOf(kind)}.service`], { timeout: STOP_MS });
+  runSystemCommand(['systemctl', 'stop', `${getProgramName(kind)}.service`], { timeout: STOP_MS });
 }
 
 /** Returns why the URL does not work from this machine, or null if it works. Retries while Caddy has no certificate. */
-export async function problemOfAddress(url: string): Promise<string | null> {
+export async function findHttpsUrlProblem(url: string): Promise<string | null> {
   let problem: string | null = null;
   await poll(CERTIFICATE_MS, async () => {
     try {
@@ -80,7 +82,7 @@ export async function problemOfAddress(url: string): Promise<string | null> {
     } catch (error) {
       const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
       const isPending = cause.code === 'ERR_SSL_TLSV1_ALERT_INTERNAL_ERROR';
-      problem = isPending ? 'Caddy has no certificate yet' : reasonText(cause);
+      problem = isPending ? 'Caddy has no certificate yet' : getErrorMessage(cause);
       return !isPending;
     }
   });

@@ -4,20 +4,23 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { serviceErrors } from './errors.js';
 
-export interface Account {
+export interface SystemUser {
   name: string;
   uid: number;
   gid: number;
   home: string;
 }
 
-export type Outcome = { output: string; problem?: undefined } | { problem: string };
+export type SystemCommandResult = { output: string; problem?: undefined } | { problem: string };
 
 const DEADLINE_MS = 30_000;
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 
 /** Runs a command to completion. Returns its standard output, or a description of the failure. */
-export function attempt([program = '', ...args]: readonly string[], options: SpawnSyncOptions = {}): Outcome {
+export function trySystemCommand(
+  [program = '', ...args]: readonly string[],
+  options: SpawnSyncOptions = {},
+): SystemCommandResult {
   const result = spawnSync(program, args, {
     timeout: DEADLINE_MS,
     maxBuffer: OUTPUT_BYTES_MAX,
@@ -39,8 +42,8 @@ export function attempt([program = '', ...args]: readonly string[], options: Spa
  * Runs a command and returns its standard output.
  * @throws `service/failed`
  */
-export function run(command: readonly string[], options: SpawnSyncOptions = {}): string {
-  const outcome = attempt(command, options);
+export function runSystemCommand(command: readonly string[], options: SpawnSyncOptions = {}): string {
+  const outcome = trySystemCommand(command, options);
   if (outcome.problem !== undefined)
     throw serviceErrors('failed', { what: command.join(' '), reason: outcome.problem });
   return outcome.output;
@@ -49,7 +52,7 @@ export function run(command: readonly string[], options: SpawnSyncOptions = {}):
 /**
  * Spawns a command on this process's standard streams but in its own session, so Ctrl+C reaches it only if forwarded.
  */
-export function startInPlace([program = '', ...args]: readonly string[]): ChildProcess {
+export function spawnWithInheritedStdio([program = '', ...args]: readonly string[]): ChildProcess {
   return spawn(program, args, { stdio: 'inherit', detached: true });
 }
 
@@ -57,9 +60,9 @@ export function startInPlace([program = '', ...args]: readonly string[]): ChildP
  * Looks up a system user by name or uid. Uses `getent`, which covers directory services, or etc/passwd under another
  * `root`.
  */
-export function findAccount(nameOrUid: string | number, root = '/'): Account | undefined {
+export function findSystemUser(nameOrUid: string | number, root = '/'): SystemUser | undefined {
   const file = join(root, 'etc/passwd');
-  const result = root === '/' ? attempt(['getent', 'passwd', String(nameOrUid)]) : undefined;
+  const result = root === '/' ? trySystemCommand(['getent', 'passwd', String(nameOrUid)]) : undefined;
   const isAnswered = result !== undefined && result.problem === undefined;
   const text = isAnswered ? result.output : existsSync(file) ? readFileSync(file, 'utf8') : '';
   for (const line of text.split('\n')) {
@@ -71,22 +74,22 @@ export function findAccount(nameOrUid: string | number, root = '/'): Account | u
 }
 
 /** Returns the ids of all groups of a user. */
-export function groupsOf({ name, gid }: Account): number[] {
-  const result = attempt(['id', '-G', '--', name]);
+export function getSystemGroupIds({ name, gid }: SystemUser): number[] {
+  const result = trySystemCommand(['id', '-G', '--', name]);
   return result.problem === undefined ? result.output.trim().split(' ').map(Number) : [gid];
 }
 
 /** Returns the systemd version, or undefined if systemd is not installed. */
-export function systemdVersion(): number | undefined {
-  const result = attempt(['systemctl', '--version']);
+export function getSystemdVersion(): number | undefined {
+  const result = trySystemCommand(['systemctl', '--version']);
   const found = result.problem === undefined ? /^systemd (\d+)/.exec(result.output) : null;
   return found ? Number(found[1]) : undefined;
 }
 
-export function isSystemdAt(root: string): boolean {
+export function isSystemdRunning(root: string): boolean {
   return root === '/' && existsSync('/run/systemd/system');
 }
 
-export function isActive(service: string): boolean {
-  return attempt(['systemctl', 'is-active', '--quiet', `${service}.service`]).problem === undefined;
+export function isSystemdUnitActive(service: string): boolean {
+  return trySystemCommand(['systemctl', 'is-active', '--quiet', `${service}.service`]).problem === undefined;
 }

@@ -10,7 +10,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 
-export interface Answer {
+export interface ApiClientResponse {
   status: number;
   headers: IncomingMessage['headers'];
   body: Buffer;
@@ -44,7 +44,7 @@ const TERMINAL = new Set(['ok', 'empty', 'error', 'discarded', 'failed_metadata'
 
 export class RequestFailed extends Error {
   constructor(
-    readonly answer: Answer,
+    readonly answer: ApiClientResponse,
     what: string,
   ) {
     super(`${what}: ${answer.status} ${answer.body.toString('utf8').slice(0, 400)}`);
@@ -72,7 +72,7 @@ export class ApiClient {
     this.storeCookie(new URL(this.base), `${name}=${value}`);
   }
 
-  async fetch(path: string, options: RequestOptions = {}): Promise<Answer> {
+  async fetch(path: string, options: RequestOptions = {}): Promise<ApiClientResponse> {
     let url = new URL(path, this.base);
     let method = options.method ?? 'GET';
     let { json, body } = options;
@@ -193,7 +193,7 @@ export class ApiClient {
     return { origin: new URL(this.base).origin };
   }
 
-  private async send(url: URL, options: RequestOptions & { method: string }): Promise<Answer> {
+  private async send(url: URL, options: RequestOptions & { method: string }): Promise<ApiClientResponse> {
     const headers: Record<string, string> = { ...options.headers };
     let body = options.body;
     if (options.json !== undefined) {

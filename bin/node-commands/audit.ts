@@ -3,10 +3,10 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { AUDIT_TYPES, type AuditRecord } from '../../node/accounts/audit-log.js';
 import type { AuditReport } from '../../node/commands/audit.js';
 import type { NodeOptions } from '../../node/options.js';
-import { columns } from '../cli/columns.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { beside } from './user.js';
+import { runOnlineOrOffline } from './user.js';
 
 interface AuditFlags extends CommonFlags {
   type?: string[];
@@ -16,8 +16,8 @@ interface AuditFlags extends CommonFlags {
   limit: number;
 }
 
-export function addAuditCommand(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  dataFlags(program.command('audit'))
+export function addAuditCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  addCommonFlags(program.command('audit'))
     .description("Show sign-ups, sign-ins, administrators' actions, permission changes and reads of others' data.")
     .addOption(new Option('--type <types...>', 'only events of these types').choices(AUDIT_TYPES))
     .option('--user <email>', 'only events about this user: e-mail address, public name or id')
@@ -28,7 +28,13 @@ export function addAuditCommand(program: Command, optionsOf: OptionsOf<NodeOptio
     .action((flags: AuditFlags) =>
       runCommand(async () => {
         const { type, user, since, before, limit } = flags;
-        const report = (await beside(optionsOf(flags), 'audit', { type, user, since, before, limit })) as AuditReport;
+        const report = (await runOnlineOrOffline(optionsOf(flags), 'audit', {
+          type,
+          user,
+          since,
+          before,
+          limit,
+        })) as AuditReport;
         printResult(flags, report, () => reportText(report));
         return 0;
       }, flags),
@@ -58,7 +64,7 @@ function reportText({ events, hasMore, users }: AuditReport): string[] {
     nameOf(event.owner),
     summaryOf(event),
   ]);
-  const table = columns([['NUMBER', 'TIME', 'TYPE', 'ACTOR', 'VIA', 'OWNER', 'EVENT'], ...rows]);
+  const table = formatColumns([['NUMBER', 'TIME', 'TYPE', 'ACTOR', 'VIA', 'OWNER', 'EVENT'], ...rows]);
   return hasMore ? [...table, '', `For older events, add --before ${events[0]?.seq}.`] : table;
 }
 

@@ -1,14 +1,14 @@
 /** `galaxy-node bundle …`: exchanges tools and reference data with other members. The running node does the work. */
 import { type Command, InvalidArgumentError } from 'commander';
 import type { BundleListing, BundleResult } from '../../node/network/bundles/bundles.js';
-import { shortId } from '../../node/network/bundles/names.js';
+import { shortenBundleId } from '../../node/network/bundles/names.js';
 import type { SubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { inBytes } from '../../protocol/runtime/text/amounts.js';
-import { columns } from '../cli/columns.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
-import { progressBar } from '../cli/progress.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { createProgressBar } from '../cli/progress.js';
 import { runCommand } from '../cli/run.js';
 
 type Flags = CommonFlags &
@@ -20,7 +20,7 @@ const PROGRAMS = 'also create the conda environments of the tools';
 const example = (...lines: string[]) =>
   `\nExample:\n${lines.map((line) => `  $ galaxy-node bundle ${line}\n`).join('')}`;
 
-export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+export function addBundleCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const bundle = program
     .command('bundle')
     .description('Exchange tools and reference data with other members of the network.')
@@ -38,7 +38,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
       return result.bundles?.some(({ state }) => state === 'failed') ? 1 : 0;
     }, flags);
 
-  dataFlags(bundle.command('publish'))
+  addCommonFlags(bundle.command('publish'))
     .description('Sign tools or reference data, and let every member fetch them. The files stay where they are.')
     .argument('[names...]', 'tool:ID[@VERSION], repository:OWNER/NAME[@REVISION] or data:TABLE/KEY')
     .option('--all', 'all tools and data table rows that are not built in or installed from a bundle')
@@ -51,12 +51,12 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
       run('publish', flags, { names, all: flags.all, dryRun: flags.dryRun }, resultsText),
     );
 
-  dataFlags(bundle.command('list'))
+  addCommonFlags(bundle.command('list'))
     .description("List the bundles of this node and of reachable members, and this node's subscriptions.")
     .addHelpText('after', example('list --json'))
     .action((flags: Flags) => run('list', flags, {}, listingText));
 
-  dataFlags(bundle.command('install'))
+  addCommonFlags(bundle.command('install'))
     .description('Fetch bundles from the members that have them, and install them. An interrupted download resumes.')
     .argument('[names...]', 'names or ids, as `bundle list` prints them')
     .option('--from <institution>', 'only bundles that this institution has signed')
@@ -70,7 +70,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
       return run('install', flags, { names, all, from, allowCode, allowShadowing, programs }, resultsText);
     });
 
-  dataFlags(bundle.command('subscribe'))
+  addCommonFlags(bundle.command('subscribe'))
     .description(
       "Install an institution's current and future bundles, within a disk budget. Run it again to change the subscription.",
     )
@@ -89,7 +89,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
       return run('subscribe', flags, { institution, budgetBytes, allowCode, programs }, text);
     });
 
-  dataFlags(bundle.command('unsubscribe'))
+  addCommonFlags(bundle.command('unsubscribe'))
     .description('Cancel a subscription. Its bundles stay installed.')
     .argument('<institution>', "the institution's name in the network")
     .addHelpText('after', example('unsubscribe "Uppsala University"'))
@@ -99,7 +99,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
       ]),
     );
 
-  dataFlags(bundle.command('remove'))
+  addCommonFlags(bundle.command('remove'))
     .description('Uninstall bundles. A bundle that was published here is only withdrawn, and its files stay.')
     .argument('<names...>', 'names or ids, as `bundle list` prints them')
     .addHelpText('after', example('remove data:bwa_mem_indexes/hg38'))
@@ -108,11 +108,11 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
 
 /** Sends a command to the running node, and shows a progress bar for each bundle. */
 function withProgress(folder: string, command: string, args: Record<string, unknown>): Promise<unknown> {
-  let shown = { name: '', bar: progressBar('') };
+  let shown = { name: '', bar: createProgressBar('') };
   return callControl(folder, command, args, ({ name, doneBytes, totalBytes }) => {
     if (name !== shown.name) {
       shown.bar.end();
-      shown = { name: String(name), bar: progressBar(String(name)) };
+      shown = { name: String(name), bar: createProgressBar(String(name)) };
     }
     shown.bar.update(Number(doneBytes), Number(totalBytes));
   }).finally(() => shown.bar.end());
@@ -129,7 +129,11 @@ function parseSize(text: string): number {
 function resultsText({ bundles = [] }: Results): string[] {
   if (bundles.length === 0) return ['There are no bundles.'];
   return bundles.flatMap(({ id, name, bytes, state, notes, files = [] }) => [
-    [`${name}: ${state}`, bytes === undefined ? [] : inBytes(bytes), id === undefined ? [] : `id ${shortId(id)}`]
+    [
+      `${name}: ${state}`,
+      bytes === undefined ? [] : formatBytes(bytes),
+      id === undefined ? [] : `id ${shortenBundleId(id)}`,
+    ]
       .flat()
       .join(', '),
     ...[...notes, ...files].map((line) => `  ${line}`),
@@ -138,16 +142,16 @@ function resultsText({ bundles = [] }: Results): string[] {
 
 function listingText({ bundles, subscriptions, silent }: BundleListing): string[] {
   const rows = bundles.map((one) => [
-    shortId(one.id),
+    shortenBundleId(one.id),
     one.name,
-    inBytes(one.bytes),
+    formatBytes(one.bytes),
     one.publishers.join(', '),
     String(one.holders),
     one.state,
   ]);
   return [
     ...(rows.length > 0
-      ? columns([['id', 'name', 'size', 'signed by', 'other nodes', 'here'], ...rows])
+      ? formatColumns([['id', 'name', 'size', 'signed by', 'other nodes', 'here'], ...rows])
       : ['There are no bundles.']),
     ...bundles.flatMap(({ name, notes }) => notes.map((note) => (note.startsWith(name) ? note : `${name}: ${note}`))),
     ...subscriptions.map(subscriptionText),
@@ -157,7 +161,7 @@ function listingText({ bundles, subscriptions, silent }: BundleListing): string[
 
 function subscriptionText({ institution, allowCode, usedBytes, budgetBytes }: SubscriptionStatus): string {
   const what = allowCode ? 'tools and reference data' : 'reference data';
-  return `Subscribed to the ${what} of ${institution}: ${inBytes(usedBytes)} of ${inBytes(budgetBytes)} used.`;
+  return `Subscribed to the ${what} of ${institution}: ${formatBytes(usedBytes)} of ${formatBytes(budgetBytes)} used.`;
 }
 
 function formatUnreachable(silent: readonly string[]): string[] {

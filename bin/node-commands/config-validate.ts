@@ -1,15 +1,15 @@
 /** `galaxy-node config validate`: validates the options and the job routing files. The node need not be running. */
 import type { Command } from 'commander';
-import { problemText, type RoutingProblem } from '../../node/jobs/routing/problems.js';
+import { formatRoutingProblem, type RoutingProblem } from '../../node/jobs/routing/problems.js';
 import type { NodeOptions } from '../../node/options.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
 const LEVELS = ['note', 'waits', 'error'] as const;
 
-export function addValidateCommand(config: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  dataFlags(config.command('validate'))
+export function addConfigValidateCommand(config: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  addCommonFlags(config.command('validate'))
     .description(
       'Validate the options, job_conf and the TPV files. Exits with 1 on errors, and on unsupported rules that make jobs wait.',
     )
@@ -36,9 +36,9 @@ export function addValidateCommand(config: Command, optionsOf: OptionsOf<NodeOpt
 function lines(problems: readonly RoutingProblem[]): string[] {
   const [notes = [], waits = [], errors = []] = LEVELS.map((level) => problems.filter((one) => one.level === level));
   return [
-    ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${problemText(problem)}`),
+    ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${formatRoutingProblem(problem)}`),
     errors.length + waits.length === 0
       ? 'The options and the job routing files are valid.'
-      : `${counted(errors.length, 'error')}, and ${counted(waits.length, 'rule')} that this node cannot apply. Affected jobs will wait.`,
+      : `${pluralise(errors.length, 'error')}, and ${pluralise(waits.length, 'rule')} that this node cannot apply. Affected jobs will wait.`,
   ];
 }

@@ -9,9 +9,9 @@ import type { NodeOptions } from '../../node/options.js';
 import { TOOL_FOLDERS } from '../../node/toolbox/tool-folders.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { collected } from '../cli/arguments.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { collectRepeatedFlag } from '../cli/arguments.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
 const dataCommandErrors = defineErrors('data-command', {
@@ -26,19 +26,19 @@ const dataCommandErrors = defineErrors('data-command', {
 /** Maximum number of table rows printed without --json. */
 const SHOWN_MAX = 1000;
 
-export function addDataCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+export function addDataCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const data = program
     .command('data')
     .description("Manage reference data: the genomes, indexes and databases available to this node's tools.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node data list\n');
 
-  dataFlags(data.command('add'))
+  addCommonFlags(data.command('add'))
     .description('Add a row to a data table. The files are not copied, and a running node offers them immediately.')
     .argument('<table>', "the table's name, from `data list`")
     .option(
       '--column <name=value>',
       'set a column; may be repeated (value is required; name defaults to the value, and dbkey to "?")',
-      collected,
+      collectRepeatedFlag,
       [],
     )
     .addHelpText(
@@ -65,7 +65,7 @@ Example:
       }, flags),
     );
 
-  dataFlags(data.command('list'))
+  addCommonFlags(data.command('list'))
     .description('List all data tables with their columns, or the rows of one table.')
     .argument('[table]', 'the name of a table')
     .addHelpText('after', '\nExample:\n  $ galaxy-node data list\n  $ galaxy-node data list bwa_mem_indexes --json\n')
@@ -80,7 +80,9 @@ Example:
         }
         const listed = listTables(folder, adopted);
         printResult(flags, listed, () => [
-          ...listed.tables.map(({ name, rows, columns }) => `${name}: ${counted(rows, 'row')} (${columns.join(', ')})`),
+          ...listed.tables.map(
+            ({ name, rows, columns }) => `${name}: ${pluralise(rows, 'row')} (${columns.join(', ')})`,
+          ),
           ...problemsText(listed.problems),
         ]);
         return 0;

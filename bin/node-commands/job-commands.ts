@@ -3,16 +3,16 @@ import type { Command } from 'commander';
 import type { JobExplanation } from '../../node/commands/jobs.js';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { printable } from '../../protocol/runtime/errors.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
 const EXAMPLE = '\nExample:\n  $ galaxy-node job explain 0a1b2c3d4e5f6071\n';
 
-export function addJobCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+export function addJobCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const job = program.command('job').description('Inspect jobs on the running node.').addHelpText('after', EXAMPLE);
 
-  dataFlags(job.command('explain'))
+  addCommonFlags(job.command('explain'))
     .description("Show a job's destination, the routing rules that chose it, and why the job is waiting.")
     .argument('<id>', "the job's id, as the API and a dataset's details show it")
     .addHelpText('after', EXAMPLE)
@@ -21,7 +21,7 @@ export function addJobCommands(program: Command, optionsOf: OptionsOf<NodeOption
         const { text, ...result } = (await callControl(optionsOf(flags).folder, 'job-explain', {
           job: id,
         })) as JobExplanation;
-        printResult(flags, result, () => text.map(printable));
+        printResult(flags, result, () => text.map(sanitiseForDisplay));
         return 0;
       }, flags),
     );

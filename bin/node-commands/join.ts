@@ -5,10 +5,16 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
-import { type CommonFlags, commandName, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
-import { progressBar } from '../cli/progress.js';
+import {
+  addCommonFlags,
+  type CommonFlags,
+  getInvocationCommand,
+  type OptionsResolver,
+  printResult,
+} from '../cli/options.js';
+import { createProgressBar } from '../cli/progress.js';
 import { runCommand } from '../cli/run.js';
-import { loadNode } from './load-node.js';
+import { importNodeModule } from './load-node.js';
 
 interface JoinResponse {
   network: string;
@@ -18,15 +24,15 @@ interface JoinResponse {
   reachable: { peer: string; web: string };
 }
 
-export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  dataFlags(program.command('join'))
+export function addJoinCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  addCommonFlags(program.command('join'))
     .description('Join a network with an invitation from its coordinator. The node may be running or stopped.')
     .argument('<line>', 'the invitation, galaxy-invite:…')
     .addHelpText('after', "\nExample:\n  $ galaxy-node join 'galaxy-invite:eyJhbGciOi…'\n")
     .action((line: string, flags: CommonFlags) =>
       runCommand(async () => {
         const { options, folder } = optionsOf(flags);
-        const bar = progressBar('joining', 'steps');
+        const bar = createProgressBar('joining', 'steps');
         let steps = 0;
         const onProgress = (progress: Record<string, unknown>) => {
           steps = Number(progress.steps ?? 0);
@@ -42,7 +48,9 @@ export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptio
           printResult(flags, joined, () => [
             `Joined the network "${joined.network}" as ${joined.name} (node ${joined.nodeNumber}).`,
             `Other nodes reach this one: ${joined.reachable.peer}. Browsers: ${joined.reachable.web}.`,
-            joined.running ? 'The node is serving.' : `Next: ${commandName('galaxy-node')} start --data ${folder}`,
+            joined.running
+              ? 'The node is serving.'
+              : `Next: ${getInvocationCommand('galaxy-node')} start --data ${folder}`,
           ]);
         } finally {
           bar.end();
@@ -51,7 +59,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptio
       }, flags),
     );
 
-  dataFlags(program.command('rejoin'))
+  addCommonFlags(program.command('rejoin'))
     .description(
       'Let a data folder restored from a backup replace the lost original. Missing data is fetched from the other nodes.',
     )
@@ -67,7 +75,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptio
           const { peerId, storeId } = data.beginAnew(randomHex(systemRandom, 16), systemClock.now());
           printResult(flags, { folder, peerId, storeId }, () => [
             `${folder} will resume as ${peerId} at its next start. Never start another copy of this folder.`,
-            `Next: ${commandName('galaxy-node')} start --data ${folder}`,
+            `Next: ${getInvocationCommand('galaxy-node')} start --data ${folder}`,
           ]);
         } finally {
           data.unlock();
@@ -83,7 +91,7 @@ async function joinStopped(
   line: string,
   onProgress: (progress: Record<string, unknown>) => void,
 ): Promise<JoinResponse> {
-  const { openCore } = await loadNode();
+  const { openCore } = await importNodeModule();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {
     return { ...(await core.join(line, onProgress)), running: false };

@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { inBytes } from '../../protocol/runtime/text/amounts.js';
-import { lengthOfTime, wholeNumber } from '../cli/arguments.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
-import { progressBar } from '../cli/progress.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
+import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { createProgressBar } from '../cli/progress.js';
 import { runCommand } from '../cli/run.js';
 
 interface DrainFlags extends CommonFlags {
@@ -16,13 +16,13 @@ interface DrainFlags extends CommonFlags {
   abandon?: boolean;
 }
 
-export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  dataFlags(program.command('drain'))
+export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  addCommonFlags(program.command('drain'))
     .description(
       'Leave the network permanently: hand over all users and data to other nodes, then exit with a receipt.',
     )
     .option('--dry-run', 'only show what would be handed over, and whether the drain is possible')
-    .option('--accept-copies <n>', 'accept fewer verified holders than the network requires', wholeNumber)
+    .option('--accept-copies <n>', 'accept fewer verified holders than the network requires', parsePositiveIntegerFlag)
     .option(
       '--now',
       'replicate at full speed, ignoring bandwidth limits and hours; also applies to a drain in progress',
@@ -33,7 +33,7 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
     .action((flags: DrainFlags) =>
       runCommand(async () => {
         const { folder } = optionsOf(flags);
-        const bar = progressBar('draining');
+        const bar = createProgressBar('draining');
         let step = '';
         const response = (await callControl(
           folder,
@@ -61,14 +61,14 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
       }, flags),
     );
 
-  dataFlags(program.command('away'))
+  addCommonFlags(program.command('away'))
     .description(
       'Stop the node temporarily. Active users move to other nodes, and the network expects it back. Takes at most two minutes.',
     )
     .option(
       '--for <time>',
       'expected downtime, such as 20m or 2h, up to 24h (default: network.awayMinutes)',
-      lengthOfTime,
+      parseDurationFlag,
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node away --for 20m\n')
     .action((flags: CommonFlags & { for?: number }) =>
@@ -90,7 +90,7 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
       }, flags),
     );
 
-  dataFlags(program.command('can-stop'))
+  addCommonFlags(program.command('can-stop'))
     .description(
       'Check whether this machine can be switched off now, which data exists only on it, and how long leaving would take.',
     )
@@ -104,7 +104,7 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
       }, flags),
     );
 
-  dataFlags(program.command('stop'))
+  addCommonFlags(program.command('stop'))
     .description('Stop the node without draining. It keeps its data and resumes at the next start.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node stop\n')
     .action((flags: CommonFlags) =>
@@ -119,5 +119,5 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
 
 function progressText({ say, objectsLeft, bytesLeft }: Record<string, unknown>): string {
   if (typeof objectsLeft !== 'number' || objectsLeft === 0) return String(say);
-  return `${String(say)}: ${objectsLeft} left, ${inBytes(Number(bytesLeft ?? 0))}`;
+  return `${String(say)}: ${objectsLeft} left, ${formatBytes(Number(bytesLeft ?? 0))}`;
 }

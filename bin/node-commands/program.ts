@@ -6,7 +6,7 @@
 import { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { type CommonFlags, oneLineErrors, readOptions } from '../cli/options.js';
+import { type CommonFlags, readOptions, useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addInstallCommands } from '../install/commands.js';
 import { addBackupCommands } from '../shared-commands/backup-commands.js';
@@ -20,23 +20,23 @@ import { addDataCommands } from './data-commands.js';
 import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
 import { addLeaveCommands } from './leave.js';
-import { NODE_SOURCE } from './node-source.js';
+import { NODE_OPTION_SOURCE } from './node-source.js';
 import { addStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
 import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
-export function optionsOf(flags: CommonFlags): {
+export function readNodeOptions(flags: CommonFlags): {
   options: NodeOptions;
   folder: string;
   configFile: string | undefined;
 } {
-  return readOptions(NODE_SOURCE, flags);
+  return readOptions(NODE_OPTION_SOURCE, flags);
 }
 
 export function createNodeProgram(): Command {
-  const program = oneLineErrors(new Command('galaxy-node'))
+  const program = useOneLineUsageErrors(new Command('galaxy-node'))
     .description('A complete Galaxy server on your own machine, standalone or in a network of trusted institutions.')
     .version(packageVersion())
     .addHelpText(
@@ -49,28 +49,33 @@ Example:
 `,
     );
 
-  addStartCommands(program, optionsOf);
-  addJoinCommands(program, optionsOf);
-  addStatusCommand(program, optionsOf);
-  addDoctorCommand(program, 'node', optionsOf, async () => (await import('../doctor/node.js')).nodeChecks);
-  addLeaveCommands(program, optionsOf);
+  addStartCommands(program, readNodeOptions);
+  addJoinCommands(program, readNodeOptions);
+  addStatusCommand(program, readNodeOptions);
+  addDoctorCommand(
+    program,
+    'node',
+    readNodeOptions,
+    async () => (await import('../doctor/node.js')).createNodeDoctorChecks,
+  );
+  addLeaveCommands(program, readNodeOptions);
   addUpgradeCommand(
     program,
     'node',
-    optionsOf,
+    readNodeOptions,
     async () => (await import('../../node/app/migrations.js')).NODE_MIGRATIONS,
   );
-  addVersionCommand(program, 'node', optionsOf);
-  addBackupCommands(program, { kind: 'node', optionsOf });
-  addUserCommands(program, optionsOf);
-  addAuditCommand(program, optionsOf);
+  addVersionCommand(program, 'node', readNodeOptions);
+  addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
+  addUserCommands(program, readNodeOptions);
+  addAuditCommand(program, readNodeOptions);
   addConfigCommands(program);
-  addToolCommands(program, optionsOf);
-  addDataCommands(program, optionsOf);
-  addBundleCommands(program, optionsOf);
-  addWorkflowCommands(program, optionsOf);
-  addUsageCommands(program, 'node', optionsOf);
-  addJobCommands(program, optionsOf);
-  addInstallCommands(program, 'node', NODE_SOURCE);
+  addToolCommands(program, readNodeOptions);
+  addDataCommands(program, readNodeOptions);
+  addBundleCommands(program, readNodeOptions);
+  addWorkflowCommands(program, readNodeOptions);
+  addUsageCommands(program, 'node', readNodeOptions);
+  addJobCommands(program, readNodeOptions);
+  addInstallCommands(program, 'node', NODE_OPTION_SOURCE);
   return program;
 }

@@ -2,23 +2,23 @@
 import { type Command, Option } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
 import {
+  addCommonFlags,
   type CommonFlags,
-  commandName,
-  dataFlags,
-  type OptionsOf,
+  getInvocationCommand,
+  type OptionsResolver,
   printResult,
   readValidOptions,
   renderOptions,
 } from '../cli/options.js';
 import { runCommand, runUntilStopped } from '../cli/run.js';
-import { loadNode } from './load-node.js';
-import { NODE_SOURCE } from './node-source.js';
+import { importNodeModule } from './load-node.js';
+import { NODE_OPTION_SOURCE } from './node-source.js';
 
-export function addStartCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  dataFlags(program.command('init'))
+export function addStartCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  addCommonFlags(program.command('init'))
     .description('Create a node: its data folder, its key and a configuration file that explains every option.')
     .option('--name <name>', "the institution's name")
     .option('--listen <host:port>', 'where the web interface listens')
@@ -29,13 +29,13 @@ export function addStartCommands(program: Command, optionsOf: OptionsOf<NodeOpti
         const created = await init(folder, flags, { name: flags.name, listen: flags.listen });
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
           `Created a node in ${folder}. Its options are in ${created.configFile}.`,
-          `Next: ${commandName('galaxy-node')} start --data ${folder}`,
+          `Next: ${getInvocationCommand('galaxy-node')} start --data ${folder}`,
         ]);
         return 0;
       }, flags),
     );
 
-  dataFlags(program.command('start'))
+  addCommonFlags(program.command('start'))
     .description('Run the node until it is stopped.')
     .option('--init', 'create the node first if it does not exist')
     .option('--name <name>', "the institution's name")
@@ -73,8 +73,8 @@ Example:
               first = true;
             }
           }
-          const { options, folder, sources } = readValidOptions(NODE_SOURCE, { ...flags, overrides });
-          const { createNode, systemRuntime } = await loadNode();
+          const { options, folder, sources } = readValidOptions(NODE_OPTION_SOURCE, { ...flags, overrides });
+          const { createNode, systemRuntime } = await importNodeModule();
           const node = await createNode(options, DataFolder.open(folder, 'node'), {
             ...systemRuntime(options),
             sources,
@@ -89,14 +89,14 @@ Example:
             if (first) {
               lines.push(
                 `Back up this folder: ${folder}`,
-                `Become admin:        ${commandName('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG --data ${folder}`,
+                `Become admin:        ${getInvocationCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG --data ${folder}`,
                 'Stop it:             Ctrl+C',
               );
             }
             if (info.isolationWarning) lines.push(info.isolationWarning);
             if (info.toolProblems > 0)
               lines.push(
-                `${counted(info.toolProblems, 'tool wrapper')} ${info.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,
+                `${pluralise(info.toolProblems, 'tool wrapper')} ${info.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,
               );
             process.stdout.write(`${lines.join('\n')}\n`);
           }
@@ -106,6 +106,6 @@ Example:
 }
 
 function init(folder: string, flags: CommonFlags, overrides: Record<string, unknown>) {
-  const config = { name: NODE_SOURCE.configName, text: renderOptions(NODE_SOURCE, flags, overrides) };
+  const config = { name: NODE_OPTION_SOURCE.configName, text: renderOptions(NODE_OPTION_SOURCE, flags, overrides) };
   return initFolder('node', folder, config, new Date());
 }

@@ -1,19 +1,19 @@
 /** `galaxy-node status`: prints the running node's status report. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import type { OverviewReport } from '../../node/status/overview.js';
-import { askControl, callControl } from '../../protocol/runtime/control.js';
+import type { AdminOverviewReport } from '../../node/status/overview.js';
+import { callControl, callControlWithTimeout } from '../../protocol/runtime/control.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { watch } from '../cli/watch.js';
+import { pollAndPrint } from '../cli/watch.js';
 
 interface NodeStatusText {
   text: string[];
 }
 
-export function addStatusCommand(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  dataFlags(program.command('status'))
+export function addStatusCommand(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  addCommonFlags(program.command('status'))
     .description("Show the node's status: users, jobs, safe and at-risk data, and any drain in progress.")
     .option('--watch', 'add a health summary, and refresh every second until Ctrl+C')
     .addHelpText('after', '\nExample:\n  $ galaxy-node status --json\n')
@@ -22,10 +22,10 @@ export function addStatusCommand(program: Command, optionsOf: OptionsOf<NodeOpti
         const { folder } = optionsOf(flags);
         if (flags.watch) {
           const both = async () => ({
-            ...((await askControl(folder, 'status')) as NodeStatusText),
-            overview: (await askControl(folder, 'overview')) as OverviewReport,
+            ...((await callControlWithTimeout(folder, 'status')) as NodeStatusText),
+            overview: (await callControlWithTimeout(folder, 'overview')) as AdminOverviewReport,
           });
-          return watch(flags, both, ({ overview, text }) => [...overviewText(overview), '', ...text]);
+          return pollAndPrint(flags, both, ({ overview, text }) => [...overviewText(overview), '', ...text]);
         }
         const status = (await callControl(folder, 'status', {})) as NodeStatusText;
         printResult(flags, status, () => status.text);
@@ -34,7 +34,7 @@ export function addStatusCommand(program: Command, optionsOf: OptionsOf<NodeOpti
     );
 }
 
-function overviewText({ health, stop, jobs }: OverviewReport): string[] {
+function overviewText({ health, stop, jobs }: AdminOverviewReport): string[] {
   return [
     health.say,
     ...health.concerns.map(({ level, what, mend }) => `  ${level}: ${what} ${mend}`),

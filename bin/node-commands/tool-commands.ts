@@ -10,10 +10,10 @@ import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
-import { collected, wholeNumber } from '../cli/arguments.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand, runInterruptible } from '../cli/run.js';
-import { addShedCommands, type InstallFlags, installFromShed, isFromShed } from './shed-commands.js';
+import { addShedCommands, installFromShed, isToolShedReference, type ToolInstallFlags } from './shed-commands.js';
 
 const toolCommandErrors = defineErrors('tool-command', {
   'no-tool': {
@@ -24,28 +24,28 @@ const toolCommandErrors = defineErrors('tool-command', {
   'no-file': { kind: 'not-found', say: 'There is no file or folder {path}.', mend: 'Check the path.' },
 });
 
-export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+export function addToolCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const tool = program
     .command('tool')
     .description("List, show, install, update, remove, test and lint this node's tools.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool test tools/seqtk\n');
 
-  dataFlags(tool.command('list'))
+  addCommonFlags(tool.command('list'))
     .description('List all tools: bundled, installed, and from tools.folders.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool list\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
         const { options, folder } = optionsOf(flags);
         const { openToolbox } = await import('../../node/commands/tool-admin/toolbox-offline.js');
-        const { listTools, listText } = await import('../../node/commands/tool-admin/tool-list.js');
+        const { listTools, formatToolList } = await import('../../node/commands/tool-admin/tool-list.js');
         const offline = await openToolbox(options, folder, silentLogger);
         const list = listTools(offline);
-        printResult(flags, list, () => listText(list));
+        printResult(flags, list, () => formatToolList(list));
         return 0;
       }, flags),
     );
 
-  dataFlags(tool.command('show'))
+  addCommonFlags(tool.command('show'))
     .description("Show a tool's parameters, outputs, required packages and their sources.")
     .argument('<id>', 'the id of the tool, as `tool list` prints it')
     .option('--tool-version <version>', 'the version to show (default: the newest)')
@@ -54,16 +54,18 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
       runCommand(async () => {
         const { options, folder } = optionsOf(flags);
         const { openToolbox } = await import('../../node/commands/tool-admin/toolbox-offline.js');
-        const { describeShown, shownText } = await import('../../node/commands/tool-admin/tool-show.js');
+        const { buildToolShowReport, formatToolShowReport } = await import(
+          '../../node/commands/tool-admin/tool-show.js'
+        );
         const offline = await openToolbox(options, folder, silentLogger);
-        const shown = describeShown(offline, id, flags.toolVersion);
+        const shown = buildToolShowReport(offline, id, flags.toolVersion);
         if (shown === undefined) throw toolCommandErrors('no-tool', { id });
-        printResult(flags, shown, () => shownText(shown));
+        printResult(flags, shown, () => formatToolShowReport(shown));
         return 0;
       }, flags),
     );
 
-  dataFlags(tool.command('install'))
+  addCommonFlags(tool.command('install'))
     .description('Install tools from a Tool Shed, or copy a wrapper or a folder of them into the node.')
     .argument('<what>', 'OWNER/NAME[@REVISION], the full id of a tool, a wrapper (XML), or a folder of wrappers')
     .option('--shed <url>', 'the Tool Shed; by default the first of tools.sheds, or else the main one')
@@ -84,22 +86,23 @@ Example:
   $ galaxy-node tool install tools/seqtk --section "FASTA/FASTQ"
 `,
     )
-    .action((path: string, flags: InstallFlags) => {
-      if (isFromShed(path, flags)) return installFromShed(path, flags, optionsOf);
+    .action((path: string, flags: ToolInstallFlags) => {
+      if (isToolShedReference(path, flags)) return installFromShed(path, flags, optionsOf);
       return runCommand(async () => {
         const { options, folder } = optionsOf(flags);
         DataFolder.open(folder, 'node');
-        const { installOffline } = await import('../../node/commands/tool-admin/toolbox-offline.js');
-        const { RefusedWrappers } = await import('../../node/toolbox/wrapper/install.js');
+        const { installLocalWrappers } = await import('../../node/commands/tool-admin/toolbox-offline.js');
+        const { InvalidWrappersError } = await import('../../node/toolbox/wrapper/install.js');
         const tools = join(folder, TOOL_FOLDERS.installed);
         const toolData = join(folder, TOOL_FOLDERS.tables);
-        const installed = await installOffline(path, tools, flags.section, silentLogger, { options, toolData }).catch(
-          (error: unknown) => {
-            const cause = error instanceof Error ? error.cause : undefined;
-            if (cause instanceof RefusedWrappers) process.stderr.write(`${cause.message}\n`);
-            throw error;
-          },
-        );
+        const installed = await installLocalWrappers(path, tools, flags.section, silentLogger, {
+          options,
+          toolData,
+        }).catch((error: unknown) => {
+          const cause = error instanceof Error ? error.cause : undefined;
+          if (cause instanceof InvalidWrappersError) process.stderr.write(`${cause.message}\n`);
+          throw error;
+        });
         const reloaded = DataFolder.running(folder) !== undefined;
         if (reloaded) await callControl(folder, 'reload-tools', {});
         printResult(flags, { ...installed, reloaded }, () => [
@@ -127,10 +130,18 @@ Example:
     .description('Run the tests of tool wrappers on a temporary node, and check their outputs.')
     .argument('<path...>', 'wrappers (XML), or folders of them')
     .option('--json', 'print one JSON object for scripts')
-    .option('--test <n>', 'run only the test with this number', wholeNumber)
-    .option('--timeout <seconds>', "time limit per test (default: the test's maxseconds, or 300)", wholeNumber)
-    .option('--parallel <n>', 'number of wrappers to test in parallel (default: one per core)', wholeNumber)
-    .option('--set <option=value>', 'set an option of the temporary node; may be repeated', collected, [])
+    .option('--test <n>', 'run only the test with this number', parsePositiveIntegerFlag)
+    .option(
+      '--timeout <seconds>',
+      "time limit per test (default: the test's maxseconds, or 300)",
+      parsePositiveIntegerFlag,
+    )
+    .option(
+      '--parallel <n>',
+      'number of wrappers to test in parallel (default: one per core)',
+      parsePositiveIntegerFlag,
+    )
+    .option('--set <option=value>', 'set an option of the temporary node; may be repeated', collectRepeatedFlag, [])
     .addHelpText(
       'after',
       `
@@ -157,9 +168,9 @@ Example:
           },
           signal,
         );
-        const { resultsJson, totalsLine } = await import('../../node/commands/tool-test/result.js');
-        if (flags.json) process.stdout.write(`${JSON.stringify(resultsJson(results))}\n`);
-        else process.stdout.write(`${totalsLine(results, seconds)}\n`);
+        const { testResultsToJson, formatTestTotals } = await import('../../node/commands/tool-test/result.js');
+        if (flags.json) process.stdout.write(`${JSON.stringify(testResultsToJson(results))}\n`);
+        else process.stdout.write(`${formatTestTotals(results, seconds)}\n`);
         return exitCode;
       }, flags),
     );
@@ -176,9 +187,11 @@ Example:
     .action((paths: string[], flags: { json?: boolean }) =>
       runCommand(async () => {
         assertPathsExist(paths);
-        const { lintPaths, lintText } = await import('../../node/commands/tool-admin/lint-report.js');
+        const { lintPaths, formatLintReport } = await import('../../node/commands/tool-admin/lint-report.js');
         const report = await lintPaths(paths);
-        printResult(flags, { ...report.counts, findings: report.findings }, () => lintText(report, process.cwd()));
+        printResult(flags, { ...report.counts, findings: report.findings }, () =>
+          formatLintReport(report, process.cwd()),
+        );
         return report.counts.errors > 0 ? 1 : 0;
       }, flags),
     );

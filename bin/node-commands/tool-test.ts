@@ -5,20 +5,20 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { exitCodeOf, resultLines, type TestResult } from '../../node/commands/tool-test/result.js';
-import { type Candidate, ToolTestRunner } from '../../node/commands/tool-test/runner.js';
-import { placeTestTables } from '../../node/commands/tool-test/test-tables.js';
+import { formatTestResult, getToolTestExitCode, type TestResult } from '../../node/commands/tool-test/result.js';
+import { ToolTestRunner, type ToolTestSelection } from '../../node/commands/tool-test/runner.js';
+import { installTestDataTables } from '../../node/commands/tool-test/test-tables.js';
 import { createNode, type GalaxyNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
-import { loaded } from '../../node/toolbox/loaded.js';
+import { asLoadedTool } from '../../node/toolbox/loaded.js';
 import { TOOL_FOLDERS } from '../../node/toolbox/tool-folders.js';
-import { outside } from '../../node/toolbox/wrapper/sources.js';
+import { isOutsideFolder } from '../../node/toolbox/wrapper/sources.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
 import { readOptions } from '../cli/options.js';
-import { NODE_SOURCE } from './node-source.js';
+import { NODE_OPTION_SOURCE } from './node-source.js';
 
-export interface ToolTestWish {
+export interface ToolTestCommandOptions {
   set: string[];
   /** If set, only the test with this number is run for each wrapper. */
   only: number | undefined;
@@ -27,7 +27,7 @@ export interface ToolTestWish {
   print(line: string): void;
 }
 
-export interface ToolTestEnd {
+export interface ToolTestSummary {
   results: TestResult[];
   exitCode: 0 | 1 | 2;
   seconds: number;
@@ -38,14 +38,14 @@ const CHEAP_PASSWORDS = { memoryKiB: 64, iterations: 1, parallelism: 1 };
 /** Tests the wrappers at `paths` (absolute files or folders). Rejects with the signal's reason if aborted. */
 export async function runToolTests(
   paths: readonly string[],
-  request: ToolTestWish,
+  request: ToolTestCommandOptions,
   signal: AbortSignal,
-): Promise<ToolTestEnd> {
+): Promise<ToolTestSummary> {
   const folder = mkdtempSync(join(tmpdir(), 'galaxy-tool-test-'));
   try {
     const options = optionsFor(folder, paths, request);
-    await initFolder('node', folder, { name: NODE_SOURCE.configName, text: '' }, new Date());
-    placeTestTables(paths, join(folder, TOOL_FOLDERS.tables));
+    await initFolder('node', folder, { name: NODE_OPTION_SOURCE.configName, text: '' }, new Date());
+    installTestDataTables(paths, join(folder, TOOL_FOLDERS.tables));
     signal.throwIfAborted();
     return await whileRunning(await createNode(options, DataFolder.open(folder, 'node')), (node) => {
       signal.throwIfAborted();
@@ -74,9 +74,9 @@ async function testOn(
   { parts }: GalaxyNode,
   folder: string,
   paths: readonly string[],
-  request: ToolTestWish,
+  request: ToolTestCommandOptions,
   signal: AbortSignal,
-): Promise<ToolTestEnd> {
+): Promise<ToolTestSummary> {
   const { accounts, histories, toolbox, clock } = parts;
   const { account } = await accounts.signUp({
     email: 'tests@example.org',
@@ -86,11 +86,11 @@ async function testOn(
   // Only an administrator may run a data manager.
   await accounts.grantAdmin(account);
   const history = await histories.create(account, { name: 'Tool tests' });
-  const rootOf = (file: string) => paths.find((path) => !outside(path, file));
-  const candidates = toolbox.tools().flatMap((one): Candidate[] => {
+  const rootOf = (file: string) => paths.find((path) => !isOutsideFolder(path, file));
+  const candidates = toolbox.tools().flatMap((one): ToolTestSelection[] => {
     const root = rootOf(resolve(one.file));
     if (root === undefined) return [];
-    const tool = loaded(one);
+    const tool = asLoadedTool(one);
     const tests = tool.tests.filter(({ number }) => request.only === undefined || number === request.only);
     return [{ tool, root, tests }];
   });
@@ -100,7 +100,7 @@ async function testOn(
   const startedAt = clock.monotonic();
   const report = (result: TestResult, progress: string) => {
     results.push(result);
-    for (const line of resultLines(result, progress)) request.print(line);
+    for (const line of formatTestResult(result, progress)) request.print(line);
   };
   for (const problem of toolbox.problems()) {
     if (rootOf(resolve(problem.file)) === undefined) continue;
@@ -122,11 +122,11 @@ async function testOn(
   });
   await runner.run(candidates, (result) => report(result, `[${++done}/${total}]`));
   results.sort((a, b) => (a.file === b.file ? a.number - b.number : a.file < b.file ? -1 : 1));
-  return { results, exitCode: exitCodeOf(results), seconds: (clock.monotonic() - startedAt) / 1000 };
+  return { results, exitCode: getToolTestExitCode(results), seconds: (clock.monotonic() - startedAt) / 1000 };
 }
 
-function optionsFor(folder: string, paths: readonly string[], request: ToolTestWish): NodeOptions {
-  const { options } = readOptions(NODE_SOURCE, {
+function optionsFor(folder: string, paths: readonly string[], request: ToolTestCommandOptions): NodeOptions {
+  const { options } = readOptions(NODE_OPTION_SOURCE, {
     data: folder,
     set: request.set,
     overrides: {

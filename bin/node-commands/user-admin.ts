@@ -4,10 +4,10 @@
 import type { Command } from 'commander';
 import type { UserSummary } from '../../node/accounts/user-summary.js';
 import type { UserAdminCommands, UserDetails } from '../../node/commands/user-admin.js';
-import { printable } from '../../protocol/runtime/errors.js';
-import { counted, inDate, niceSize } from '../../protocol/runtime/text/amounts.js';
-import { columns } from '../cli/columns.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { formatGalaxySize, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
 type CommandResult<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
@@ -32,7 +32,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
       return 0;
     }, flags);
 
-  dataFlags(user.command('list'))
+  addCommonFlags(user.command('list'))
     .description("List this institution's users and other users hosted on this node, largest disk usage first.")
     .argument('[search]', 'only users whose e-mail address or name contains this text')
     .option('--all', 'include deleted users')
@@ -41,13 +41,13 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
       run(flags, 'user-list', { search: search ?? null, all: flags.all ?? false }, listText),
     );
 
-  dataFlags(user.command('show'))
+  addCommonFlags(user.command('show'))
     .description("Show a user's state, disk usage, quota, histories, jobs, roles and groups.")
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user show ada@example.org\n')
     .action((login: string, flags: CommonFlags) => run(flags, 'user-show', { login }, detailsText));
 
-  dataFlags(user.command('revoke'))
+  addCommonFlags(user.command('revoke'))
     .description('Revoke all API keys and sessions of a user. The user can sign in again.')
     .argument('<email>', LOGIN)
     .option('--identities', "also disconnect the user's identities at sign-in providers")
@@ -58,7 +58,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
         'user-revoke',
         { login, ...(flags.identities ? { identities: true } : {}) },
         ({ email, keys, networkSessionsEnded }) => [
-          `Revoked ${counted(keys, 'API key')} and the sessions of ${printable(email)}.`,
+          `Revoked ${pluralise(keys, 'API key')} and the sessions of ${sanitiseForDisplay(email)}.`,
           networkSessionsEnded
             ? 'The password still works. If it may be stolen, run `galaxy-node user passwd` and then this command again.'
             : "Sessions at the network's address remain, because the coordinator is older than 0.3.0. `galaxy-node user passwd` ends them.",
@@ -66,57 +66,59 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
       ),
     );
 
-  dataFlags(user.command('verify'))
+  addCommonFlags(user.command('verify'))
     .description("Confirm a user's e-mail address without the mailed link.")
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user verify ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
-      run(flags, 'user-verify', { login }, ({ email }) => [`The address ${printable(email)} is confirmed.`]),
+      run(flags, 'user-verify', { login }, ({ email }) => [`The address ${sanitiseForDisplay(email)} is confirmed.`]),
     );
 
-  dataFlags(user.command('disable'))
+  addCommonFlags(user.command('disable'))
     .description('Disable a user: sign-ins and API keys stop working immediately. All data is kept.')
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user disable ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
       run(flags, 'user-disable', { login, disabled: true }, ({ email, state }) => [
         state === 'deleted'
-          ? `${printable(email)} has already been deleted.`
-          : `${printable(email)} is disabled. All data is kept; \`galaxy-node user enable\` restores access.`,
+          ? `${sanitiseForDisplay(email)} has already been deleted.`
+          : `${sanitiseForDisplay(email)} is disabled. All data is kept; \`galaxy-node user enable\` restores access.`,
       ]),
     );
 
-  dataFlags(user.command('enable'))
+  addCommonFlags(user.command('enable'))
     .description('Re-enable a disabled user.')
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user enable ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
-      run(flags, 'user-disable', { login, disabled: false }, ({ email }) => [`${printable(email)} may sign in.`]),
+      run(flags, 'user-disable', { login, disabled: false }, ({ email }) => [
+        `${sanitiseForDisplay(email)} may sign in.`,
+      ]),
     );
 
-  dataFlags(user.command('delete'))
+  addCommonFlags(user.command('delete'))
     .description('Permanently delete a user with all histories and keys. Without --yes, only show what would be lost.')
     .argument('<email>', LOGIN)
     .option('--yes', 'confirm the deletion')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user delete ada@example.org --yes\n')
     .action((login: string, flags: CommonFlags & { yes?: boolean }) =>
       run(flags, 'user-delete', { login, yes: flags.yes ?? false }, ({ email }) => [
-        `${printable(email)} is deleted. The files are removed from disk after storage.graceDays.`,
+        `${sanitiseForDisplay(email)} is deleted. The files are removed from disk after storage.graceDays.`,
       ]),
     );
 
-  dataFlags(user.command('quota'))
+  addCommonFlags(user.command('quota'))
     .description("Show or set a user's disk quota.")
     .argument('<email>', LOGIN)
     .argument('[amount]', 'a size such as 50GB or 2TB, "unlimited", or "default" for the default quota')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user quota ada@example.org 50GB\n')
     .action((login: string, amount: string | undefined, flags: CommonFlags) =>
       run(flags, 'user-quota', { login, amount: amount ?? null }, ({ email, bytes, quotaBytes }) => [
-        `${printable(email)} uses ${niceSize(bytes)}; the quota is ${quotaText(quotaBytes)}.`,
+        `${sanitiseForDisplay(email)} uses ${formatGalaxySize(bytes)}; the quota is ${quotaText(quotaBytes)}.`,
       ]),
     );
 
-  dataFlags(user.command('default-quota'))
+  addCommonFlags(user.command('default-quota'))
     .description('Show or set the quota of users who have none of their own.')
     .argument('[amount]', '50GB, 2TB or "unlimited"')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user default-quota 250GB\n')
@@ -131,22 +133,22 @@ function listText({ users, total }: CommandResult<'user-list'>): string[] {
   if (total === 0)
     return ['No matching users on this node or in its institution. Create one with `galaxy-node user create`.'];
   const rows = users.map((user) => [
-    ...[user.email, user.username, stateText(user), niceSize(user.bytes), quotaText(user.quotaBytes)],
+    ...[user.email, user.username, stateText(user), formatGalaxySize(user.bytes), quotaText(user.quotaBytes)],
     ...[String(user.histories), String(user.openJobs)],
   ]);
   const shown = total > users.length ? `; these are the ${users.length} largest` : '';
   const header = ['E-MAIL', 'NAME', 'STATE', 'USAGE', 'QUOTA', 'HISTORIES', 'OPEN JOBS'];
-  return [...columns([header, ...rows]), '', `${counted(total, 'user')}${shown}`];
+  return [...formatColumns([header, ...rows]), '', `${pluralise(total, 'user')}${shown}`];
 }
 
 function detailsText(user: UserDetails): string[] {
-  return columns([
+  return formatColumns([
     ['E-mail', user.email],
     ['Name', user.username],
     ['Id', user.id],
     ['State', stateText(user)],
-    ['Since', inDate(user.createdAt)],
-    ['Usage', niceSize(user.bytes)],
+    ['Since', formatUtcDateTime(user.createdAt)],
+    ['Usage', formatGalaxySize(user.bytes)],
     ['Quota', quotaText(user.quotaBytes)],
     ['Histories', String(user.histories)],
     ['Workflows', String(user.workflows)],
@@ -161,5 +163,5 @@ function stateText({ state, admin }: UserSummary): string {
 }
 
 function quotaText(bytes: number | null): string {
-  return bytes === null ? 'unlimited' : niceSize(bytes);
+  return bytes === null ? 'unlimited' : formatGalaxySize(bytes);
 }

@@ -4,16 +4,16 @@
  */
 import type { Command } from 'commander';
 import type { ErasureReport } from '../../node/commands/user-erase.js';
-import type { HolderStatus } from '../../protocol/calls/erasure.js';
-import { printable } from '../../protocol/runtime/errors.js';
-import { counted, inDate } from '../../protocol/runtime/text/amounts.js';
-import { columns } from '../cli/columns.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
 type Flags = CommonFlags & { yes?: boolean; librariesTo?: string };
 
-const STATE_TEXT: Record<HolderStatus['state'], string> = {
+const STATE_TEXT: Record<HolderErasureStatus['state'], string> = {
   erased: 'confirmed',
   'records-erased': 'records erased; files will be erased once other holders and running jobs are done',
   pending: 'not confirmed yet',
@@ -26,7 +26,7 @@ export function addUserEraseCommand(
   user: Command,
   ask: (flags: CommonFlags, args: Record<string, unknown>) => Promise<unknown>,
 ): void {
-  dataFlags(user.command('erase'))
+  addCommonFlags(user.command('erase'))
     .description("Erase a user's account and data at every holder. Run it again with the id to see who has confirmed.")
     .argument('<user>', 'e-mail address, public name or id')
     .option('--yes', 'confirm the erasure, which cannot be undone')
@@ -44,14 +44,19 @@ export function addUserEraseCommand(
 
 function reportText({ id, complete, holders, librariesTransferred }: ErasureReport): string[] {
   const lines = [complete ? `The account ${id} is erased.` : `The account ${id} is being erased.`];
-  if (librariesTransferred > 0) lines.push(`Transferred ${counted(librariesTransferred, 'library', 'libraries')}.`);
-  lines.push('', ...columns([['HOLDER', 'STATE'], ...holders.map(({ name, state }) => [name, STATE_TEXT[state]])]));
+  if (librariesTransferred > 0) lines.push(`Transferred ${pluralise(librariesTransferred, 'library', 'libraries')}.`);
+  lines.push(
+    '',
+    ...formatColumns([['HOLDER', 'STATE'], ...holders.map(({ name, state }) => [name, STATE_TEXT[state]])]),
+  );
   lines.push('', 'Not erased:');
   for (const { name, untouched } of holders) {
     if (untouched?.lastBackupAt) {
-      lines.push(`  earlier backups of ${printable(name)} (last backup: ${inDate(untouched.lastBackupAt)})`);
+      lines.push(
+        `  earlier backups of ${sanitiseForDisplay(name)} (last backup: ${formatUtcDateTime(untouched.lastBackupAt)})`,
+      );
     }
-    if (untouched?.upgradeCopies) lines.push(`  the copy of the store in upgrade/ at ${printable(name)}`);
+    if (untouched?.upgradeCopies) lines.push(`  the copy of the store in upgrade/ at ${sanitiseForDisplay(name)}`);
   }
   lines.push("  backups made by other means, the programs' log output, and what other users have copied or written");
   if (!complete) lines.push('', `See who has confirmed: galaxy-node user erase ${id}`);

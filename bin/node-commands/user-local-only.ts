@@ -1,14 +1,14 @@
 /** `galaxy-node user local-only`: keeps an account's data inside the institution, and lists the copies outside. */
 import { Argument, type Command } from 'commander';
 import type { PlacementReport } from '../../node/commands/user-placement.js';
-import type { OutsideHolder } from '../../node/network/placement/outside-copies.js';
-import { printable } from '../../protocol/runtime/errors.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { columns } from '../cli/columns.js';
-import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import type { OutsideHolderErasureStatus } from '../../node/network/placement/outside-copies.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
-const STATE_TEXT: Record<OutsideHolder['state'], string> = {
+const STATE_TEXT: Record<OutsideHolderErasureStatus['state'], string> = {
   erased: 'erased',
   pending: 'being erased',
   unreachable: 'may remain: the holder is unreachable, and will erase its copies when it returns',
@@ -20,7 +20,7 @@ export function addLocalOnlyCommand(
   user: Command,
   ask: (flags: CommonFlags, args: Record<string, unknown>) => Promise<unknown>,
 ): void {
-  dataFlags(user.command('local-only'))
+  addCommonFlags(user.command('local-only'))
     .description("Keep a user's data inside this institution, and erase its copies elsewhere.")
     .argument('<user>', 'e-mail address or public name')
     .addArgument(new Argument('[state]', 'omit to show the current state').choices(['on', 'off']))
@@ -28,7 +28,7 @@ export function addLocalOnlyCommand(
     .action((login: string, state: string | undefined, flags: CommonFlags) =>
       runCommand(async () => {
         const report = (await ask(flags, { login, localOnly: state && state === 'on' })) as PlacementReport;
-        printResult(flags, report, () => reportText(printable(login), report));
+        printResult(flags, report, () => reportText(sanitiseForDisplay(login), report));
         return 0;
       }, flags),
     );
@@ -36,7 +36,7 @@ export function addLocalOnlyCommand(
 
 function reportText(login: string, { localOnly, explanation, outside }: PlacementReport): string[] {
   const lines = [`${login} is ${localOnly ? '' : 'not '}local-only. The user sees:`];
-  lines.push(...explanation.split(/(?<=\.) /).map((sentence) => `  ${printable(sentence)}`));
+  lines.push(...explanation.split(/(?<=\.) /).map((sentence) => `  ${sanitiseForDisplay(sentence)}`));
   if (outside === null)
     return [
       ...lines,
@@ -44,16 +44,19 @@ function reportText(login: string, { localOnly, explanation, outside }: Placemen
       'Another node tracks the copies outside the institution. Add "on" to check them from this node.',
     ];
   if (outside.length === 0) return lines;
-  lines.push('', ...columns([['HOLDER', 'COPIES'], ...outside.map((holder) => [holder.name, holderText(holder)])]));
+  lines.push(
+    '',
+    ...formatColumns([['HOLDER', 'COPIES'], ...outside.map((holder) => [holder.name, holderText(holder)])]),
+  );
   lines.push('', "The holders' earlier backups are not erased.");
   if (outside.some(({ state }) => state !== 'erased'))
     lines.push(`Check again with: galaxy-node user local-only ${login}`);
   return lines;
 }
 
-function holderText({ state, sharedFiles, problem }: OutsideHolder): string {
+function holderText({ state, sharedFiles, problem }: OutsideHolderErasureStatus): string {
   if (state === 'pending' && problem !== null) return `${STATE_TEXT[state]}: ${problem}`;
   const shared =
-    state === 'erased' && sharedFiles > 0 ? `, except ${counted(sharedFiles, 'file')} that other users have too` : '';
+    state === 'erased' && sharedFiles > 0 ? `, except ${pluralise(sharedFiles, 'file')} that other users have too` : '';
   return STATE_TEXT[state] + shared;
 }

@@ -1,13 +1,13 @@
 /** `galaxy-node user …`: manages the users of a running or stopped node. */
 import type { Command } from 'commander';
-import type { OpenCore } from '../../node/node.js';
+import type { OfflineNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
-import { askPassword } from '../cli/prompt.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { promptPassword } from '../cli/prompt.js';
 import { runCommand } from '../cli/run.js';
-import { loadNode } from './load-node.js';
+import { importNodeModule } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
 import { addUserEraseCommand } from './user-erase.js';
 import { addLocalOnlyCommand } from './user-local-only.js';
@@ -19,13 +19,13 @@ interface CreatedUser {
   wasAdmin: boolean;
 }
 
-export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+export function addUserCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const user = program
     .command('user')
     .description("Manage this node's users.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n');
 
-  dataFlags(user.command('create'))
+  addCommonFlags(user.command('create'))
     .description('Create a user, or with --admin an administrator of this node.')
     .requiredOption('--email <email>', 'e-mail address')
     .option('--username <name>', 'public name (default: derived from the e-mail address)')
@@ -34,21 +34,24 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n')
     .action((flags: CommonFlags & { email: string; username?: string; admin?: boolean; passwordStdin?: boolean }) =>
       runCommand(async () => {
-        const password = await askPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
+        const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
-        const result = (await beside(optionsOf(flags), 'user-create', args)) as CreatedUser;
+        const result = (await runOnlineOrOffline(optionsOf(flags), 'user-create', args)) as CreatedUser;
         printResult(flags, result, () => createdText(result, flags.email, flags.admin ?? false));
         return 0;
       }, flags),
     );
 
-  dataFlags(user.command('link'))
+  addCommonFlags(user.command('link'))
     .description('Create a password reset link for a user. It can be used once, within a day.')
     .argument('<email>', 'e-mail address or public name')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user link ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
       runCommand(async () => {
-        const result = (await beside(optionsOf(flags), 'user-link', { login })) as { url: string; hours: number };
+        const result = (await runOnlineOrOffline(optionsOf(flags), 'user-link', { login })) as {
+          url: string;
+          hours: number;
+        };
         printResult(flags, result, () => [
           result.url,
           `Send this link only to ${login}. Anyone who has it can use it once within ${result.hours} hours.`,
@@ -57,15 +60,15 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
       }, flags),
     );
 
-  dataFlags(user.command('passwd'))
+  addCommonFlags(user.command('passwd'))
     .description("Set a user's password.")
     .argument('<email>', 'e-mail address or public name')
     .option('--password-stdin', 'read the password from standard input instead of asking')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user passwd ada@example.org\n')
     .action((login: string, flags: CommonFlags & { passwordStdin?: boolean }) =>
       runCommand(async () => {
-        const password = await askPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
-        await beside(optionsOf(flags), 'user-passwd', { login, password });
+        const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
+        await runOnlineOrOffline(optionsOf(flags), 'user-passwd', { login, password });
         printResult(flags, { changed: true }, () => [
           `The password of ${login} was changed, and existing sessions were signed out.`,
         ]);
@@ -73,7 +76,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
       }, flags),
     );
 
-  addUserAdminCommands(user, (flags, command, args) => beside(optionsOf(flags), command, args));
+  addUserAdminCommands(user, (flags, command, args) => runOnlineOrOffline(optionsOf(flags), command, args));
   addLocalOnlyCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-local-only', args));
   addUserEraseCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-erase', args));
 }
@@ -90,13 +93,13 @@ function createdText({ username, created, wasAdmin }: CreatedUser, email: string
 /**
  * Runs a command through the control socket if the node is running, or directly on the data folder if it is stopped.
  */
-export async function beside(
+export async function runOnlineOrOffline(
   { options, folder }: { options: NodeOptions; folder: string },
-  command: keyof OpenCore['commands'],
+  command: keyof OfflineNode['commands'],
   args: Record<string, unknown>,
 ): Promise<unknown> {
   if (DataFolder.running(folder)) return callControl(folder, command, args);
-  const { openCore } = await loadNode();
+  const { openCore } = await importNodeModule();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {
     return await core.commands[command](args);

@@ -2,23 +2,23 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { MissingTool, ToolsFound } from '../../node/commands/workflows.js';
+import type { MissingTool, WorkflowToolAvailability } from '../../node/commands/workflows.js';
 import type { NodeOptions } from '../../node/options.js';
-import { installHint } from '../../node/toolbox/shed/names.js';
+import { buildToolInstallHint } from '../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../node/workflows/definition.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { printable, printableList } from '../../protocol/runtime/errors.js';
-import { counted, inBytes } from '../../protocol/runtime/text/amounts.js';
-import { collected } from '../cli/arguments.js';
-import { columns } from '../cli/columns.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
-import { progressBar } from '../cli/progress.js';
+import { sanitiseForDisplay, sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
+import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { collectRepeatedFlag } from '../cli/arguments.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { createProgressBar } from '../cli/progress.js';
 import { runCommand, runInterruptible } from '../cli/run.js';
-import { INTERRUPTED } from './shed-commands.js';
+import { INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
-import type { Disk } from './workflow/inputs.js';
+import type { InputFileSystem } from './workflow/inputs.js';
 import type { WorkflowInstallFlags } from './workflow/install.js';
-import type { WorkflowRun } from './workflow/run.js';
+import type { WorkflowRunResult } from './workflow/run.js';
 
 interface RunFlags extends CommonFlags {
   input: string[];
@@ -28,22 +28,27 @@ interface RunFlags extends CommonFlags {
   history?: string;
 }
 
-export function addWorkflowCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+export function addWorkflowCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   const workflow = program
     .command('workflow')
     .description('Install the tools of a workflow, run it, or see what it needs.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node workflow check variants.ga\n');
 
-  dataFlags(workflow.command('run'))
+  addCommonFlags(workflow.command('run'))
     .description('Run a workflow on the running node, wait for it, and write its outputs.')
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
     .option(
       '--input <name=value>',
       'a file or parameter value; for a collection, repeat the flag or give a folder',
-      collected,
+      collectRepeatedFlag,
       [],
     )
-    .option('--datatype <name=type>', "the datatype of an input's files (by default it is detected)", collected, [])
+    .option(
+      '--datatype <name=type>',
+      "the datatype of an input's files (by default it is detected)",
+      collectRepeatedFlag,
+      [],
+    )
     .option('--output <folder>', "a new or empty folder for the workflow's outputs")
     .option('--user <email>', 'the user to run the workflow as; optional if there is only one user')
     .option('--history <name>', 'name of the new history (by default that of the workflow)')
@@ -61,18 +66,21 @@ Example:
         async (signal) => {
           const { folder } = optionsOf(flags);
           const definition = await read(file, signal);
-          const { planInputs } = await import('./workflow/inputs.js');
-          const inputs = planInputs(definition, flags.input, disk, flags.datatype);
-          const print = (line: string) => process.stderr.write(`${printable(line)}\n`);
+          const { planWorkflowInputs } = await import('./workflow/inputs.js');
+          const inputs = planWorkflowInputs(definition, flags.input, localInputFileSystem, flags.datatype);
+          const print = (line: string) => process.stderr.write(`${sanitiseForDisplay(line)}\n`);
           const { missing, changes } = await queryToolAvailability(folder, definition);
           if (missing.length > 0)
-            throw workflowCommandErrors('tools-missing', { tools: missing.join(', '), install: installHint(missing) });
+            throw workflowCommandErrors('tools-missing', {
+              tools: missing.join(', '),
+              install: buildToolInstallHint(missing),
+            });
           for (const change of changes) print(change);
           const { runWorkflow } = await import('./workflow/run.js');
           const { output, user, history } = flags;
           const reporter = {
             say: print,
-            bar: (title: string, unit: 'bytes' | 'steps') => progressBar(printable(title), unit),
+            bar: (title: string, unit: 'bytes' | 'steps') => createProgressBar(sanitiseForDisplay(title), unit),
           };
           const run = await runWorkflow(folder, { definition, inputs, output, user, history }, reporter, signal);
           printResult(flags, run, () => runText(run));
@@ -85,7 +93,7 @@ Example:
       ),
     );
 
-  dataFlags(workflow.command('install'))
+  addCommonFlags(workflow.command('install'))
     .description("Install a workflow's exact tool versions and their programs, and list any missing reference data.")
     .argument('<file>', 'a workflow (.ga, or YAML of format 2), or its http or https address')
     .option('--yes', 'install without asking')
@@ -101,11 +109,11 @@ Example:
           const { installWorkflow } = await import('./workflow/install.js');
           return installWorkflow(await read(file, signal), optionsOf(flags), flags, signal);
         },
-        { ...flags, interrupted: INTERRUPTED },
+        { ...flags, interrupted: INSTALL_INTERRUPTED_MESSAGE },
       ),
     );
 
-  dataFlags(workflow.command('missing'))
+  addCommonFlags(workflow.command('missing'))
     .description("List the tools that the users' workflows need and the running node lacks.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node workflow missing\n')
     .action((flags: CommonFlags) =>
@@ -114,18 +122,22 @@ Example:
           tools: MissingTool[];
           total: number;
         };
-        const rows = found.tools.map(({ users, workflows, id }) => [String(users), String(workflows), printable(id)]);
-        const hint = `${counted(found.total, 'tool')} in all. Install one with: galaxy-node tool install --programs TOOL`;
+        const rows = found.tools.map(({ users, workflows, id }) => [
+          String(users),
+          String(workflows),
+          sanitiseForDisplay(id),
+        ]);
+        const hint = `${pluralise(found.total, 'tool')} in all. Install one with: galaxy-node tool install --programs TOOL`;
         printResult(flags, found, () =>
           rows.length === 0
             ? ['No workflow lacks a tool.']
-            : [...columns([['USERS', 'WORKFLOWS', 'TOOL'], ...rows]), hint],
+            : [...formatColumns([['USERS', 'WORKFLOWS', 'TOOL'], ...rows]), hint],
         );
         return 0;
       }, flags),
     );
 
-  dataFlags(workflow.command('check'))
+  addCommonFlags(workflow.command('check'))
     .description(
       "Show a workflow's inputs and outputs, and the tools, programs and reference data that the running node lacks for it.",
     )
@@ -138,18 +150,22 @@ Example:
       runCommand(async () => {
         const place = optionsOf(flags);
         const definition = await read(file);
-        const { needsOf, needsText } = await import('./workflow/needs.js');
+        const { summarizeWorkflowIo, formatWorkflowCheck } = await import('./workflow/needs.js');
         const found = await queryToolAvailability(place.folder, definition);
-        const { missingText, readinessOf } = await import('../../node/commands/tool-admin/workflow-install.js');
-        const { missingData } = await readinessOf(definition, place);
-        const needs = { ...needsOf(definition), ...found, missingData };
-        printResult(flags, needs, () => [...needsText(needs), ...missingText(needs)].map(printableList));
+        const { formatMissingDependencies, checkWorkflowReadiness } = await import(
+          '../../node/commands/tool-admin/workflow-install.js'
+        );
+        const { missingData } = await checkWorkflowReadiness(definition, place);
+        const needs = { ...summarizeWorkflowIo(definition), ...found, missingData };
+        printResult(flags, needs, () =>
+          [...formatWorkflowCheck(needs), ...formatMissingDependencies(needs)].map(sanitiseListForDisplay),
+        );
         return needs.missing.length > 0 ? 1 : 0;
       }, flags),
     );
 }
 
-export const disk: Disk = {
+export const localInputFileSystem: InputFileSystem = {
   kindOf(path) {
     const found = statSync(path, { throwIfNoEntry: false });
     return found && (found.isDirectory() ? 'folder' : 'file');
@@ -163,7 +179,7 @@ export const disk: Disk = {
  */
 async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
   if (/^(https?|ftp):\/\//i.test(path)) return (await import('./workflow/download.js')).downloadWorkflow(path, signal);
-  if (disk.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
+  if (localInputFileSystem.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
   const [{ readWorkflow }, { WORKFLOW_BYTES_MAX }] = await Promise.all([
     import('../../node/workflows/read.js'),
     import('../../node/workflows/versions.js'),
@@ -176,21 +192,24 @@ async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinit
  * Queries the running node for the workflow's missing tools. User-defined tools are checked only when the workflow
  * runs.
  */
-async function queryToolAvailability(folder: string, definition: WorkflowDefinition): Promise<ToolsFound> {
-  const [{ toolsIn }, { TOOLS_ASKED_MAX }] = await Promise.all([
+async function queryToolAvailability(
+  folder: string,
+  definition: WorkflowDefinition,
+): Promise<WorkflowToolAvailability> {
+  const [{ listWorkflowToolRefs }, { TOOLS_PER_QUERY_MAX }] = await Promise.all([
     import('./workflow/needs.js'),
     import('../../node/commands/workflows.js'),
   ]);
-  const tools = toolsIn(definition);
-  const all: Required<ToolsFound> = { missing: [], changes: [], missingPrograms: [] };
+  const tools = listWorkflowToolRefs(definition);
+  const all: Required<WorkflowToolAvailability> = { missing: [], changes: [], missingPrograms: [] };
   // Send at least one request, even without tools, to fail early if the node is not running.
-  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_ASKED_MAX) {
-    const request = { tools: tools.slice(at, at + TOOLS_ASKED_MAX) };
+  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_PER_QUERY_MAX) {
+    const request = { tools: tools.slice(at, at + TOOLS_PER_QUERY_MAX) };
     const {
       missing,
       changes,
       missingPrograms = [],
-    } = (await callControl(folder, 'tools-there', request)) as ToolsFound;
+    } = (await callControl(folder, 'tools-there', request)) as WorkflowToolAvailability;
     all.missing.push(...missing);
     all.changes.push(...changes);
     all.missingPrograms.push(...missingPrograms);
@@ -198,15 +217,15 @@ async function queryToolAvailability(folder: string, definition: WorkflowDefinit
   return all;
 }
 
-function runText({ ok, url, outputs, values, problems, state }: WorkflowRun): string[] {
+function runText({ ok, url, outputs, values, problems, state }: WorkflowRunResult): string[] {
   const files = outputs.map(({ output, file, bytes, state: outputState }) =>
     file === undefined
       ? `${output}: not written, because its state is ${outputState}`
-      : `${file} (${inBytes(bytes ?? 0)})`,
+      : `${file} (${formatBytes(bytes ?? 0)})`,
   );
   const valueLines = Object.entries(values).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
   const end = ok ? 'All steps succeeded' : `The workflow did not succeed (${state})`;
   const lines = [`${end}: ${url}`, ...problems, ...files, ...valueLines];
-  if (ok && outputs.length > 0) lines.push(`${counted(outputs.length, 'file')} written.`);
-  return lines.map(printableList);
+  if (ok && outputs.length > 0) lines.push(`${pluralise(outputs.length, 'file')} written.`);
+  return lines.map(sanitiseListForDisplay);
 }

@@ -1,28 +1,28 @@
 /**
- * The `backup` and `restore` commands of both programs. The implementation in protocol/ops/backup is loaded on demand.
+ * The `backup` and `restoreBackup` commands of both programs. The implementation in protocol/ops/backup is loaded on demand.
  */
 import type { Command } from 'commander';
-import type { Bucket } from '../../protocol/blobs/offsite.js';
+import type { Bucket } from '../../protocol/blobs/bucket-storage.js';
 import type { BackupDeps } from '../../protocol/ops/backup/copying.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
-import { wholeNumber } from '../cli/arguments.js';
-import { type CommonFlags, commandName, dataFlags, printResult } from '../cli/options.js';
-import { progressBar } from '../cli/progress.js';
+import { parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { addCommonFlags, type CommonFlags, getInvocationCommand, printResult } from '../cli/options.js';
+import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
 import {
-  listResult,
-  listText,
-  madeResult,
-  madeText,
-  prunedText,
-  restoredText,
-  summaryOf,
-  verifiedText,
+  backupResultToJson,
+  formatBackupResult,
+  formatBackupVerification,
+  formatPruneResult,
+  formatRestoreResult,
+  formatSnapshotList,
+  listedSnapshotToJson,
+  summarizeBackupSnapshot,
 } from './backup-text.js';
 
-export interface BackupProgram<T> {
+export interface BackupCommandOptions<T> {
   kind: FolderKind;
   optionsOf: (flags: CommonFlags) => { options: T; folder: string; configFile: string | undefined };
   /** Opens the repository's S3 bucket. Only the coordinator provides this. */
@@ -40,7 +40,7 @@ interface Flags extends CommonFlags {
 const TARGET = 'the folder that holds the backups';
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
-export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBucket }: BackupProgram<T>): void {
+export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBucket }: BackupCommandOptions<T>): void {
   const name = `galaxy-${kind}`;
   const example = (...lines: string[]) => `\nExample:\n${lines.map((line) => `  $ ${name} ${line}\n`).join('')}`;
   const backup = program
@@ -48,21 +48,24 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
     .description(`Back up the ${kind}, running or stopped; list, verify and prune its backups.`)
     .addHelpText('after', example(`backup /backups/${kind} --keep 14`, `backup verify /backups/${kind}`));
 
-  const create = dataFlags(backup.command('create', { isDefault: true }))
+  const create = addCommonFlags(backup.command('create', { isDefault: true }))
     .description('Create a backup; the word "create" is optional. Only changes since the last backup are copied.')
     .argument('<target>', `${TARGET}; created if it does not exist`)
-    .option('--keep <count>', 'after the backup, keep only this many of the newest snapshots', wholeNumber)
+    .option('--keep <count>', 'after the backup, keep only this many of the newest snapshots', parsePositiveIntegerFlag)
     .addHelpText('after', example(`backup /backups/${kind} --keep 14 --data /srv/galaxy`))
     .action((target: string, flags: Flags) =>
       run(flags, 'Interrupted. Earlier backups are intact.', async (deps, print) => {
         const { options, folder, configFile } = optionsOf(flags);
         const { takeBackup } = await import('../../protocol/ops/backup/take.js');
         const result = await takeBackup(deps, {
-          ...{ target, folder: DataFolder.open(folder, kind), keep: flags.keep, skipBucket: flags.skipBucket },
+          target,
+          folder: DataFolder.open(folder, kind),
+          keep: flags.keep,
+          skipBucket: flags.skipBucket,
           config: configFile === undefined ? undefined : { file: configFile, name: `${name}.yml` },
           openBucket: openBucket && (() => openBucket(options)),
         });
-        print(madeResult(result), () => madeText(result));
+        print(backupResultToJson(result), () => formatBackupResult(result));
         return result.isGood ? 0 : 1;
       }),
     );
@@ -76,13 +79,15 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
     .addHelpText('after', example(`backup list /backups/${kind}`))
     .action((path: string, flags: Flags) =>
       run(flags, 'Interrupted.', async (deps, print) => {
-        const { Target, targetError } = await import('../../protocol/ops/backup/target.js');
+        const { BackupTarget, toBackupTargetError } = await import('../../protocol/ops/backup/target.js');
         const { listSnapshots } = await import('../../protocol/ops/backup/verify.js');
         // Listing takes no lock, so that it works while a backup is in progress.
-        const target = await Target.open(deps, path, kind);
-        const ids = await target.ids().catch((error: unknown) => Promise.reject(targetError(path, error)));
+        const target = await BackupTarget.open(deps, path, kind);
+        const ids = await target.ids().catch((error: unknown) => Promise.reject(toBackupTargetError(path, error)));
         const listed = await listSnapshots(target, ids);
-        print({ target: target.path, ...target.info, snapshots: listed.map(listResult) }, () => listText(listed));
+        print({ target: target.path, ...target.info, snapshots: listed.map(listedSnapshotToJson) }, () =>
+          formatSnapshotList(listed),
+        );
         return 0;
       }),
     );
@@ -91,18 +96,18 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
     .command('verify')
     .description('Read all backed-up data and verify its checksums. Exits with 1 if anything is damaged.')
     .argument('<target>', TARGET)
-    .option('--snapshot <id>', 'verify only this snapshot', wholeNumber)
+    .option('--snapshot <id>', 'verify only this snapshot', parsePositiveIntegerFlag)
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup verify /backups/${kind}`))
     .action((path: string, flags: Flags) =>
       run(flags, 'Interrupted.', async (deps, print) => {
-        const { withTarget } = await import('../../protocol/ops/backup/target.js');
-        const { verify } = await import('../../protocol/ops/backup/verify.js');
-        const verified = await withTarget(deps, { path, kind, use: 'read' }, async (target) => {
+        const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
+        const { verifyBackups } = await import('../../protocol/ops/backup/verify.js');
+        const verified = await withLockedBackupTarget(deps, { path, kind, use: 'read' }, async (target) => {
           const id = await target.choose(flags.snapshot);
-          return verify(deps, target, flags.snapshot === undefined ? await target.ids() : [id]);
+          return verifyBackups(deps, target, flags.snapshot === undefined ? await target.ids() : [id]);
         });
-        print(verified, () => verifiedText(verified));
+        print(verified, () => formatBackupVerification(verified));
         return verified.damaged.length === 0 ? 0 : 1;
       }),
     );
@@ -111,17 +116,17 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
     .command('prune')
     .description('Remove all but the newest snapshots, and the files that no remaining snapshot needs.')
     .argument('<target>', TARGET)
-    .requiredOption('--keep <count>', 'number of snapshots to keep', wholeNumber)
+    .requiredOption('--keep <count>', 'number of snapshots to keep', parsePositiveIntegerFlag)
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup prune /backups/${kind} --keep 7`))
     .action((path: string, flags: Flags & { keep: number }) =>
       run(flags, 'Interrupted. The snapshots to be kept are intact.', async (deps, print) => {
-        const { withTarget } = await import('../../protocol/ops/backup/target.js');
-        const { prune } = await import('../../protocol/ops/backup/prune.js');
-        const pruned = await withTarget(deps, { path, kind, use: 'write' }, (target) =>
-          prune(deps, target, flags.keep),
+        const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
+        const { pruneBackups } = await import('../../protocol/ops/backup/prune.js');
+        const pruned = await withLockedBackupTarget(deps, { path, kind, use: 'write' }, (target) =>
+          pruneBackups(deps, target, flags.keep),
         );
-        print(pruned, () => [prunedText(pruned)]);
+        print(pruned, () => [formatPruneResult(pruned)]);
         return 0;
       }),
     );
@@ -131,21 +136,21 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
     .description(`Restore a data folder from a backup, to replace a lost ${kind}.`)
     .argument('<target>', TARGET)
     .requiredOption('--data <folder>', 'the data folder to create; it must be empty or not exist')
-    .option('--snapshot <id>', 'the snapshot to restore (default: the newest)', wholeNumber)
+    .option('--snapshot <id>', 'the snapshot to restore (default: the newest)', parsePositiveIntegerFlag)
     .option('--skip-damaged', 'skip and list files that are damaged in the backup')
     .option(...JSON_FLAG)
     .addHelpText('after', example(`restore /backups/${kind} --data /srv/galaxy`))
     .action((path: string, flags: Flags & { data: string }) =>
       run(flags, 'Interrupted. Nothing was restored.', async (deps, print) => {
-        const { withTarget } = await import('../../protocol/ops/backup/target.js');
-        const { restore } = await import('../../protocol/ops/backup/restore.js');
+        const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
+        const { restoreBackup } = await import('../../protocol/ops/backup/restore.js');
         const { snapshot: id, sharedFolder, skipBucket, skipDamaged } = flags;
-        const restored = await withTarget(deps, { path, kind, use: 'read' }, (target) =>
-          restore(deps, target, { folder: flags.data, snapshot: id, sharedFolder, skipBucket, skipDamaged }),
+        const restored = await withLockedBackupTarget(deps, { path, kind, use: 'read' }, (target) =>
+          restoreBackup(deps, target, { folder: flags.data, snapshot: id, sharedFolder, skipBucket, skipDamaged }),
         );
-        print({ ...restored, snapshot: summaryOf(restored.snapshot) }, () => [
-          ...restoredText(restored, kind),
-          `Next: ${commandName(name)} start --data ${restored.folder}`,
+        print({ ...restored, snapshot: summarizeBackupSnapshot(restored.snapshot) }, () => [
+          ...formatRestoreResult(restored, kind),
+          `Next: ${getInvocationCommand(name)} start --data ${restored.folder}`,
         ]);
         return 0;
       }),
@@ -170,12 +175,12 @@ function run(
     async (signal) => {
       const { systemDisk } = await import('../../protocol/blobs/disk.js');
       // Each phase gets a new progress bar, so that the rate and time estimate are reset.
-      let phase: { doing: string; bar: ReturnType<typeof progressBar> } | undefined;
+      let phase: { doing: string; bar: ReturnType<typeof createProgressBar> } | undefined;
       const progress: BackupDeps['progress'] = (doing, done, total) => {
         if (done === 0 && total === 0) return;
         if (phase?.doing !== doing) {
           phase?.bar.end();
-          phase = { doing, bar: progressBar(doing) };
+          phase = { doing, bar: createProgressBar(doing) };
         }
         phase.bar.update(done, total);
       };

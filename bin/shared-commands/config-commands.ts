@@ -2,22 +2,26 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { type OptionSpecs, readConfig, writeToConfig } from '../../protocol/runtime/config/config.js';
-import type { InForce, OptionSet, Reloaded } from '../../protocol/runtime/config/live-options.js';
+import type {
+  ConfigReloadResult,
+  EffectiveConfig,
+  OptionChangeResult,
+} from '../../protocol/runtime/config/live-options.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import {
+  addCommonFlags,
   type CommonFlags,
-  dataFlags,
-  findOptions,
   type OptionSource,
-  optionValue,
+  parseOptionValue,
   printResult,
+  resolveOptionsWithProblems,
 } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { shownAsJson, shownAsYaml } from './config-text.js';
+import { formatConfigAsJson, formatConfigAsYaml } from './config-text.js';
 
-export interface Configured {
+export interface ConfigCommandOptions {
   source: OptionSource<OptionSpecs>;
   kind: 'node' | 'coordinator';
   /** An example option and value for the help text. */
@@ -25,14 +29,14 @@ export interface Configured {
 }
 
 /** Adds the `config` command group and returns it, so that each program can add its own `validate`. */
-export function addCommonConfigCommands(program: Command, configured: Configured): Command {
+export function addCommonConfigCommands(program: Command, configured: ConfigCommandOptions): Command {
   const { kind, example, source } = configured;
   const help = (line: string) => `\nExample:\n  $ galaxy-${kind} config ${line}\n`;
   const config = program
     .command('config')
     .description('Show, change, reload and validate the configuration.')
     .addHelpText('after', help(`set ${example}`));
-  dataFlags(config.command('show'))
+  addCommonFlags(config.command('show'))
     .description(
       `Print every option with its value and documentation as YAML. For a running ${kind}, print the values in effect.`,
     )
@@ -40,7 +44,7 @@ export function addCommonConfigCommands(program: Command, configured: Configured
     .addHelpText('after', help('show'))
     .action((flags: CommonFlags & { origins?: boolean }) => runCommand(() => show(configured, flags), flags));
 
-  dataFlags(config.command('set'))
+  addCommonFlags(config.command('set'))
     .description(`Set an option in the configuration file. A running ${kind} applies it immediately if possible.`)
     .argument('<option>', "the option's name, from `config show`")
     .argument('<value>', 'the new value, as YAML')
@@ -49,12 +53,16 @@ export function addCommonConfigCommands(program: Command, configured: Configured
       runCommand(() => set(configured, name, text, flags), flags),
     );
 
-  dataFlags(config.command('reload'))
+  addCommonFlags(config.command('reload'))
     .description(`Make the running ${kind} reload its configuration, as SIGHUP does, and show what changed.`)
     .addHelpText('after', help('reload'))
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        const reloaded = (await callControl(findOptions(source, flags).folder, 'reload', {})) as Reloaded;
+        const reloaded = (await callControl(
+          resolveOptionsWithProblems(source, flags).folder,
+          'reload',
+          {},
+        )) as ConfigReloadResult;
         printResult(flags, reloaded, () => reloadedText(reloaded));
         return 0;
       }, flags),
@@ -62,15 +70,18 @@ export function addCommonConfigCommands(program: Command, configured: Configured
   return config;
 }
 
-async function show({ source, kind }: Configured, flags: CommonFlags & { origins?: boolean }): Promise<number> {
-  const found = findOptions(source, flags);
+async function show(
+  { source, kind }: ConfigCommandOptions,
+  flags: CommonFlags & { origins?: boolean },
+): Promise<number> {
+  const found = resolveOptionsWithProblems(source, flags);
   const effective = flags.set?.length ? undefined : await queryEffectiveOptions(found.folder);
   // With --set or a different file, show the values that would result, not those of the running process.
   const running = flags.config === undefined || resolve(flags.config) === effective?.file ? effective : undefined;
   const [problem] = running ? [] : found.problems;
   // List the options even if one is invalid, because the error's hint refers the user to this command.
   if (problem !== undefined && (flags.json || problem.code === 'config/unreadable')) throw problem;
-  const state: InForce = running ?? {
+  const state: EffectiveConfig = running ?? {
     file: found.configFile ?? null,
     problem: problem === undefined ? null : describeError(problem),
     options: Object.fromEntries(
@@ -81,20 +92,28 @@ async function show({ source, kind }: Configured, flags: CommonFlags & { origins
     ),
   };
   const view = { specs: source.specs, prefix: source.prefix, kind, isRunning: running !== undefined, state };
-  printResult(flags, shownAsJson(view, flags.origins === true), () => [shownAsYaml(view, flags.origins === true)]);
+  printResult(flags, formatConfigAsJson(view, flags.origins === true), () => [
+    formatConfigAsYaml(view, flags.origins === true),
+  ]);
   if (problem !== undefined) throw problem;
   return 0;
 }
 
-async function set({ source, kind }: Configured, name: string, text: string, flags: CommonFlags): Promise<number> {
-  const value = optionValue(source, name, text);
-  const { folder, fileToWrite, sources, problems } = findOptions(source, flags);
+async function set(
+  { source, kind }: ConfigCommandOptions,
+  name: string,
+  text: string,
+  flags: CommonFlags,
+): Promise<number> {
+  const value = parseOptionValue(source, name, text);
+  const { folder, fileToWrite, sources, problems } = resolveOptionsWithProblems(source, flags);
   // Tolerate invalid values, which this command may be fixing, but not an unreadable file such as a mistyped --config.
   if (problems[0]?.code === 'config/unreadable') throw problems[0];
-  const send = async (how: string) => (await callControl(folder, 'option', { name, value, how })) as Partial<OptionSet>;
+  const send = async (how: string) =>
+    (await callControl(folder, 'option', { name, value, how })) as Partial<OptionChangeResult>;
   const running = await queryEffectiveOptions(folder);
   let file = fileToWrite;
-  let response: Partial<OptionSet> = {};
+  let response: Partial<OptionChangeResult> = {};
   let wasEncoded: string | undefined;
   if (flags.config === undefined && running?.file && running.file !== resolve(file)) {
     // Let the server write its own file: a command run as root must not write to a path that the service supplies.
@@ -122,7 +141,7 @@ function overruledText(kind: string, origin: string): string {
   return `The ${kind} was started with ${what} for this option, which overrides the file at every reload and start.`;
 }
 
-function reloadedText({ changed, needRestart, overruled }: Reloaded): string[] {
+function reloadedText({ changed, needRestart, overruled }: ConfigReloadResult): string[] {
   const listed = (what: string, names: string[]) => (names.length === 0 ? [] : [`${what}: ${names.join(', ')}.`]);
   return [
     `The configuration was reloaded.${changed.length === 0 ? ' No effective value changed.' : ''}`,
@@ -133,9 +152,11 @@ function reloadedText({ changed, needRestart, overruled }: Reloaded): string[] {
 }
 
 /** Returns the running server's effective options, or undefined if it is not running or too old to report them. */
-async function queryEffectiveOptions(folder: string): Promise<InForce | undefined> {
+async function queryEffectiveOptions(folder: string): Promise<EffectiveConfig | undefined> {
   if (DataFolder.running(folder) === undefined) return undefined;
-  return (await callControl(folder, 'options', {}).catch(fallbackIfUnavailable(undefined))) as InForce | undefined;
+  return (await callControl(folder, 'options', {}).catch(fallbackIfUnavailable(undefined))) as
+    | EffectiveConfig
+    | undefined;
 }
 
 function fallbackIfUnavailable<T>(fallback: T): (error: unknown) => T {

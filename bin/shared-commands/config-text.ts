@@ -4,29 +4,32 @@
  */
 import {
   describeOption,
-  environmentName,
   type OptionSpecs,
-  type Origin,
+  type OptionValueSource,
+  toEnvironmentVariableName,
 } from '../../protocol/runtime/config/config.js';
-import type { InForce } from '../../protocol/runtime/config/live-options.js';
-import { withoutUrlCredentials } from '../../protocol/runtime/logging/redaction.js';
+import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
+import { redactUrlCredentials } from '../../protocol/runtime/logging/redaction.js';
 
 export interface ConfigView {
   specs: OptionSpecs;
   prefix: string;
   kind: string;
   isRunning: boolean;
-  state: InForce;
+  state: EffectiveConfig;
 }
 
-const ORIGINS: Record<Exclude<Origin, 'environment'>, string> = {
+const ORIGINS: Record<Exclude<OptionValueSource, 'environment'>, string> = {
   default: 'default',
   file: 'from the file',
   flag: 'from a flag',
   'run time': 'set at run time',
 };
 
-export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigView, withOrigins: boolean): string {
+export function formatConfigAsYaml(
+  { specs, prefix, kind, isRunning, state }: ConfigView,
+  withOrigins: boolean,
+): string {
   const lines: string[] = [];
   if (isRunning)
     lines.push(`# Values in effect in the running ${kind}. Configuration file: ${JSON.stringify(state.file)}`, '');
@@ -41,7 +44,7 @@ export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigVie
     if (next !== undefined) {
       lines.push(`# DIFFERS: after a ${spec.live ? 'reload' : 'restart'} the value will be ${text(next.value)}`);
     }
-    const from = origin === 'environment' ? `from ${environmentName(prefix, name)}` : ORIGINS[origin];
+    const from = origin === 'environment' ? `from ${toEnvironmentVariableName(prefix, name)}` : ORIGINS[origin];
     const note = isRunning || withOrigins ? `  # ${from}${overruled ? '; the file has another value' : ''}` : '';
     const isHidden = text(value) !== JSON.stringify(value);
     lines.push(`${isHidden ? '# ' : ''}${name}: ${text(value)}${note}`, '');
@@ -50,7 +53,7 @@ export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigVie
 }
 
 /** Returns option values by name, or with `withOrigins` the full state of each option. Secrets are always omitted. */
-export function shownAsJson({ specs, isRunning, state }: ConfigView, withOrigins: boolean): object {
+export function formatConfigAsJson({ specs, isRunning, state }: ConfigView, withOrigins: boolean): object {
   const entries = Object.entries(state.options)
     .filter(([name]) => specs[name] !== undefined && !specs[name].secret)
     .map(([name, known]) => [name, withOrigins ? { ...known, live: specs[name]?.live === true } : known.value]);
@@ -59,5 +62,5 @@ export function shownAsJson({ specs, isRunning, state }: ConfigView, withOrigins
 }
 
 function jsonOf(value: unknown): string {
-  return JSON.stringify(value, (_key, one: unknown) => (typeof one === 'string' ? withoutUrlCredentials(one) : one));
+  return JSON.stringify(value, (_key, one: unknown) => (typeof one === 'string' ? redactUrlCredentials(one) : one));
 }

@@ -7,12 +7,12 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, FOLDER_FORMAT, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { upgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
-import type { KeptCopy } from '../../protocol/runtime/store/migrations/kept-copy.js';
 import type { Migration } from '../../protocol/runtime/store/migrations/migration.js';
+import type { RollbackCopy } from '../../protocol/runtime/store/migrations/rollback-copy.js';
 import type { UpgradeDeps, UpgradeProgress } from '../../protocol/runtime/store/migrations/upgrade.js';
-import { inBytes, inDate } from '../../protocol/runtime/text/amounts.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
-import { type ProgressBar, progressBar } from '../cli/progress.js';
+import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { createProgressBar, type ProgressBar } from '../cli/progress.js';
 import { runCommand } from '../cli/run.js';
 
 interface UpgradeFlags extends CommonFlags {
@@ -31,7 +31,7 @@ interface CommandOutput {
 async function load() {
   return {
     ...(await import('../../protocol/runtime/store/migrations/upgrade.js')),
-    ...(await import('../../protocol/runtime/store/migrations/kept-copy.js')),
+    ...(await import('../../protocol/runtime/store/migrations/rollback-copy.js')),
     ...(await import('../../protocol/runtime/store/migrations/store-format.js')),
     ...(await import('../../protocol/runtime/store/store.js')),
     ...(await import('../../protocol/runtime/logging/logger.js')),
@@ -41,10 +41,10 @@ async function load() {
 export function addUpgradeCommand<T>(
   program: Command,
   kind: FolderKind,
-  optionsOf: OptionsOf<T>,
+  optionsOf: OptionsResolver<T>,
   migrationsOf: (options: T) => Promise<readonly Migration[]>,
 ): void {
-  dataFlags(program.command('upgrade'))
+  addCommonFlags(program.command('upgrade'))
     .description(
       `Upgrade a stopped ${kind}'s data folder to this version's format (as starting does), or undo an upgrade.`,
     )
@@ -72,16 +72,16 @@ export function addUpgradeCommand<T>(
 }
 
 async function check(folder: DataFolder, migrations: readonly Migration[]): Promise<CommandOutput> {
-  const { pendingFor, keptCopies, storeBytes, STORE } = await load();
-  const pending = pendingFor({ folder, migrations });
+  const { getPendingMigrations, listRollbackCopies, getStoreSizeBytes, STORE_FOLDER_NAME } = await load();
+  const pending = getPendingMigrations({ folder, migrations });
   const format = (pending[0]?.to ?? FOLDER_FORMAT + 1) - 1;
   const steps = pending.flatMap(({ forward }) => forward.map(({ doing }) => doing));
-  const bytes = storeBytes(folder.file(STORE));
-  const copies = keptCopies(folder);
+  const bytes = getStoreSizeBytes(folder.file(STORE_FOLDER_NAME));
+  const copies = listRollbackCopies(folder);
   const pid = DataFolder.running(folder.path)?.pid ?? null;
   const due = [
     `${folder.path} has format ${format}. This version will upgrade it to format ${FOLDER_FORMAT} at its next start:`,
-    ...[`copying the store (${inBytes(bytes)} at most)`, ...steps].map((step) => `  ${step}`),
+    ...[`copying the store (${formatBytes(bytes)} at most)`, ...steps].map((step) => `  ${step}`),
     ...(pid === null ? [] : [`Process ${pid} is using the folder. Nothing changes until it has stopped.`]),
   ];
   const current = [`${folder.path} has format ${format}, which is up to date.`];
@@ -93,15 +93,19 @@ async function check(folder: DataFolder, migrations: readonly Migration[]): Prom
 
 /** Deletes the pre-upgrade copies of the store. Works while the server runs, but not during an unfinished migration. */
 async function clean(folder: DataFolder): Promise<CommandOutput> {
-  const { formatsOf, isPuttingBack, keptCopies, removeCopies } = await load();
-  const formats = formatsOf(folder);
+  const { readFormatVersions, isRollbackInProgress, listRollbackCopies, removeRollbackCopies } = await load();
+  const formats = readFormatVersions(folder);
   const isRunning = DataFolder.running(folder.path) !== undefined;
-  if (formats.store !== formats.folder || isPuttingBack(folder) || (isRunning && formats.folder < FOLDER_FORMAT)) {
+  if (
+    formats.store !== formats.folder ||
+    isRollbackInProgress(folder) ||
+    (isRunning && formats.folder < FOLDER_FORMAT)
+  ) {
     throw upgradeErrors('unfinished', { folder: folder.path });
   }
-  const removed = keptCopies(folder);
-  removeCopies(folder);
-  const lines = removed.map(({ path, bytes }) => `Deleted ${path} (${inBytes(bytes)}).`);
+  const removed = listRollbackCopies(folder);
+  removeRollbackCopies(folder);
+  const lines = removed.map(({ path, bytes }) => `Deleted ${path} (${formatBytes(bytes)}).`);
   return { result: { removed }, lines: lines.length > 0 ? lines : ['There are no copies of the store to delete.'] };
 }
 
@@ -110,20 +114,21 @@ async function change(
   migrations: readonly Migration[],
   flags: UpgradeFlags,
 ): Promise<CommandOutput> {
-  const { upgradeFolder, undoUpgrade, undoFromCopy, keptCopy, levelStores, createLogger } = await load();
+  const { upgradeFolder, undoUpgrade, undoUpgradeFromCopy, findRollbackCopy, levelStoreFactory, createLogger } =
+    await load();
   const { kind } = folder.info;
   const bars = new Bars();
   const log = createLogger({ level: 'warn', name: `galaxy-${kind}` });
   const onProgress = (progress: UpgradeProgress) => bars.show(progress);
-  const deps: UpgradeDeps = { folder, migrations, stores: levelStores, clock: systemClock, log, onProgress };
+  const deps: UpgradeDeps = { folder, migrations, stores: levelStoreFactory, clock: systemClock, log, onProgress };
   folder.lock(new Date().toISOString());
   try {
-    const undo = () => (flags.fromCopy ? undoFromCopy(deps, randomHex(systemRandom, 16)) : undoUpgrade(deps));
+    const undo = () => (flags.fromCopy ? undoUpgradeFromCopy(deps, randomHex(systemRandom, 16)) : undoUpgrade(deps));
     const done = { isRestored: false, ...(await (flags.undo ? undo() : upgradeFolder(deps))) };
     if (done.from === done.to) {
       return { result: done, lines: [`${folder.path} has format ${done.to}, which is up to date.`] };
     }
-    const copy = keptCopy(folder, done.from);
+    const copy = findRollbackCopy(folder, done.from);
     const older = migrations.find(({ to }) => to === done.from)?.versionBefore;
     const restored = [
       'Data written since the upgrade is no longer in the store.',
@@ -144,8 +149,8 @@ async function change(
   }
 }
 
-function copyText({ format, takenAt, path, bytes }: KeptCopy): string {
-  return `A copy of the store in format ${format}, from ${inDate(takenAt)}, is in ${path} (${inBytes(bytes)}).`;
+function copyText({ format, takenAt, path, bytes }: RollbackCopy): string {
+  return `A copy of the store in format ${format}, from ${formatUtcDateTime(takenAt)}, is in ${path} (${formatBytes(bytes)}).`;
 }
 
 /** Shows a separate progress bar for each migration step, because the steps use different units. */
@@ -156,7 +161,7 @@ class Bars {
     if (total === 0) return;
     if (this.shown?.doing !== doing) {
       this.end();
-      this.shown = { doing, bar: progressBar(doing, unit) };
+      this.shown = { doing, bar: createProgressBar(doing, unit) };
     }
     this.shown.bar.update(done, total);
   }

@@ -3,22 +3,22 @@
  * child of the command, so a heavy query does not block the server and Ctrl+C cancels it.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type Answer, answerOf } from '../../protocol/ops/usage/answers.js';
-import { Engine, inChildProcess, QUERY_LIMITS } from '../../protocol/ops/usage/engine.js';
+import { createDuckDbProcessRunner, QUERY_LIMITS, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
 import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
-import { reportList, reportQuery } from '../../protocol/ops/usage/named-reports.js';
+import { buildUsageReportQuery, listUsageReports } from '../../protocol/ops/usage/named-reports.js';
+import { queryUsageTables, type UsageQueryResult } from '../../protocol/ops/usage/query.js';
 import type { Table } from '../../protocol/ops/usage/report.js';
-import { columnsOf, firstDay, TABLE_NAMES, TABLES } from '../../protocol/ops/usage/tables.js';
+import { firstDayOfRecentPeriod, getUsageColumns, TABLE_NAMES, USAGE_TABLES } from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
-import { lengthOfTime, wholeNumber } from '../cli/arguments.js';
-import { type CommonFlags, dataFlags, type OptionsOf } from '../cli/options.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { csvLines, jsonLine, reportLines, tableLines } from './usage-text.js';
+import { formatUsageCsv, formatUsageReport, formatUsageTable, toTerminalSafeJson } from './usage-text.js';
 
 const REPORT_DAYS = 30;
 const REFRESH_WITHIN_MS = 15_000;
@@ -32,7 +32,7 @@ interface Flags extends CommonFlags {
   rows: number;
 }
 
-type Source = OptionsOf<{ 'usage.keepDays': number | null }>;
+type Source = OptionsResolver<{ 'usage.keepDays': number | null }>;
 
 export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: Source): void {
   const name = `galaxy-${kind}`;
@@ -49,36 +49,40 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
       return runCommand(async () => {
         if (sql === undefined) return print(flags, schema(), {}, schemaLines);
         const { options, folder } = optionsOf(flags);
-        const from = firstDay(clock.now(), options['usage.keepDays']);
+        const from = firstDayOfRecentPeriod(clock.now(), options['usage.keepDays']);
         const { table, lacking } = await executeQuery(DataFolder.open(folder, kind), { sql, from }, flags);
-        return print(flags, table, { lacking }, tableLines);
+        return print(flags, table, { lacking }, formatUsageTable);
       }, flags);
     });
 
   addQueryFlags(program.command('report'))
     .description('Show a predefined usage report. Without a name, list the reports.')
     .argument('[name]', 'the name of the report')
-    .option('--days <count>', 'number of days to cover, including today', wholeNumber, REPORT_DAYS)
+    .option('--days <count>', 'number of days to cover, including today', parsePositiveIntegerFlag, REPORT_DAYS)
     .addOption(new Option('--all', 'cover all days').conflicts('days'))
     .addHelpText('after', `\nExample:\n  $ ${name} report tools --days 90\n`)
     .action((report: string | undefined, flags: Flags & { days: number; all?: boolean }) =>
       runCommand(async () => {
         if (report === undefined) {
-          const rows = reportList().map((one) => [one.name, one.about]);
-          return print(flags, { columns: ['report', 'question'], rows, isCut: false }, {}, tableLines);
+          const rows = listUsageReports().map((one) => [one.name, one.about]);
+          return print(flags, { columns: ['report', 'question'], rows, isCut: false }, {}, formatUsageTable);
         }
         const { options, folder } = optionsOf(flags);
         const days = flags.all ? null : flags.days;
-        const { info, ...work } = reportQuery(report, {
+        const { info, ...work } = buildUsageReportQuery(report, {
           days,
           keepDays: options['usage.keepDays'],
           nowMs: clock.now(),
         });
         const { table, lacking } = await executeQuery(DataFolder.open(folder, kind), work, flags);
-        const title = `${info.title}, ${days === null ? 'all days' : `last ${counted(days, 'day')}`}`;
+        const title = `${info.title}, ${days === null ? 'all days' : `last ${pluralise(days, 'day')}`}`;
         return print(flags, table, { report: info, days, lacking }, () => {
-          if (flags.table) return tableLines(table);
-          return [title, '', ...(table.rows.length > 0 ? reportLines(info, table) : ['There is nothing to show.'])];
+          if (flags.table) return formatUsageTable(table);
+          return [
+            title,
+            '',
+            ...(table.rows.length > 0 ? formatUsageReport(info, table) : ['There is nothing to show.']),
+          ];
         });
       }, flags),
     );
@@ -86,15 +90,15 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
 
 function addQueryFlags(command: Command): Command {
   const between = (least: number, most: number) => (text: string) => {
-    const value = wholeNumber(text);
+    const value = parsePositiveIntegerFlag(text);
     if (value < least || value > most) throw new InvalidArgumentError(`It must be between ${least} and ${most}.`);
     return value;
   };
   const timeout = (text: string) => {
-    if (lengthOfTime(text) > TIMEOUT_MS_MAX) throw new InvalidArgumentError('It must be at most 1d.');
-    return lengthOfTime(text);
+    if (parseDurationFlag(text) > TIMEOUT_MS_MAX) throw new InvalidArgumentError('It must be at most 1d.');
+    return parseDurationFlag(text);
   };
-  return dataFlags(command)
+  return addCommonFlags(command)
     .addOption(new Option('--csv', 'print comma-separated values').conflicts(['json', 'table']))
     .addOption(new Option('--table', 'print a plain table').conflicts('json'))
     .option('--timeout <time>', `stop the query after this time (default: ${QUERY_LIMITS.timeMs / 1000}s)`, timeout)
@@ -106,7 +110,7 @@ function addQueryFlags(command: Command): Command {
 async function executeQuery(folder: DataFolder, work: { sql: string; from: string }, flags: Flags) {
   const refreshed = DataFolder.running(folder.path) ? await refresh(folder) : undefined;
   const limits = { timeMs: flags.timeout ?? QUERY_LIMITS.timeMs, memoryMb: flags.memoryMb, rowsMax: flags.rows };
-  const result = await answerOf(new Engine(inChildProcess(clock)), {
+  const result = await queryUsageTables(new UsageQueryEngine(createDuckDbProcessRunner(clock)), {
     ...work,
     folder: folder.file(USAGE_FOLDER),
     limits,
@@ -121,7 +125,7 @@ async function executeQuery(folder: DataFolder, work: { sql: string; from: strin
 async function refresh(folder: DataFolder): Promise<string | null> {
   try {
     const refreshed = await within(clock, REFRESH_WITHIN_MS, undefined, (limit) =>
-      orAborted(callControl(folder.path, 'usage-refresh', {}), limit),
+      raceWithAbortSignal(callControl(folder.path, 'usage-refresh', {}), limit),
     );
     return (refreshed as { lacking: string | null }).lacking;
   } catch (error) {
@@ -129,7 +133,7 @@ async function refresh(folder: DataFolder): Promise<string | null> {
   }
 }
 
-function lackingWhenStopped({ info }: DataFolder, { state }: Answer): string | null {
+function lackingWhenStopped({ info }: DataFolder, { state }: UsageQueryResult): string | null {
   if (info.boot === 0 || state?.wholeAtBoot === info.boot) return null;
   return `The ${info.kind} is stopped, and ${state?.isFilled ? 'its latest records' : 'its records'} will be added after its next start.`;
 }
@@ -141,11 +145,15 @@ function print(
   more: { lacking?: string | null; [field: string]: unknown },
   text: (table: Table) => string[],
 ): number {
-  const lines = flags.json ? [jsonLine({ ...table, ...more })] : flags.csv ? csvLines(table) : text(table);
+  const lines = flags.json
+    ? [toTerminalSafeJson({ ...table, ...more })]
+    : flags.csv
+      ? formatUsageCsv(table)
+      : text(table);
   process.stdout.write(`${lines.join('\n')}\n`);
   if (table.isCut) {
     const hint = table.rows.length >= flags.rows ? 'raise the limit with --rows' : 'select fewer or shorter columns';
-    process.stderr.write(`The result was truncated after ${counted(table.rows.length, 'row')}; ${hint}.\n`);
+    process.stderr.write(`The result was truncated after ${pluralise(table.rows.length, 'row')}; ${hint}.\n`);
   }
   if (more.lacking) process.stderr.write(`The result may be incomplete. ${more.lacking}\n`);
   return 0;
@@ -153,7 +161,7 @@ function print(
 
 function schema(): Table {
   const rows = TABLE_NAMES.flatMap((table) =>
-    columnsOf(table).map(({ name, type, about }) => [table, name, type, about]),
+    getUsageColumns(table).map(({ name, type, about }) => [table, name, type, about]),
   );
   return { columns: ['table', 'column', 'type', 'meaning'], rows, isCut: false };
 }
@@ -161,8 +169,8 @@ function schema(): Table {
 function schemaLines({ columns, rows }: Table): string[] {
   const lines = TABLE_NAMES.flatMap((table) => {
     const own = rows.filter(([name]) => name === table).map((row) => row.slice(1));
-    const [, ...body] = tableLines({ columns: columns.slice(1), rows: own, isCut: false });
-    return [`${table}: ${TABLES[table].about}`, ...body.map((line) => `  ${line}`), ''];
+    const [, ...body] = formatUsageTable({ columns: columns.slice(1), rows: own, isCut: false });
+    return [`${table}: ${USAGE_TABLES[table].about}`, ...body.map((line) => `  ${line}`), ''];
   });
   return [...lines, 'Days and times are in UTC.'];
 }

@@ -3,7 +3,7 @@
  */
 
 import type { Cell, ReportInfo, Table } from '../../protocol/ops/usage/report.js';
-import { inBytes } from '../../protocol/runtime/text/amounts.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../protocol/runtime/text/text.js';
 
 const CELL_CHARS_MAX = 200;
@@ -22,7 +22,7 @@ function formatCell(cell: Cell): string {
 }
 
 /** Formats an aligned table with numeric columns right-aligned. `show` formats one cell. */
-export function tableLines(
+export function formatUsageTable(
   { columns, rows }: Table,
   show: (cell: Cell, column: number) => string = formatCell,
 ): string[] {
@@ -40,7 +40,7 @@ export function tableLines(
 }
 
 /** Formats a table as CSV. NULL becomes an empty field, and an empty string becomes `""`. */
-export function csvLines({ columns, rows }: Table): string[] {
+export function formatUsageCsv({ columns, rows }: Table): string[] {
   return [columns, ...rows].map((row) => row.map(csvField).join(','));
 }
 
@@ -56,7 +56,7 @@ function csvField(cell: Cell): string {
 /**
  * Serialises to JSON, also escaping the control and bidirectional characters that `JSON.stringify` leaves as they are.
  */
-export function jsonLine(value: object): string {
+export function toTerminalSafeJson(value: object): string {
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return JSON.stringify(value)
     .replace(/[\u007f-\u009f\u2028\u2029]/g, escaped)
@@ -64,13 +64,13 @@ export function jsonLine(value: object): string {
 }
 
 /** Formats a report's table with human-readable sizes and a bar chart of its first plotted column. */
-export function reportLines({ plot }: ReportInfo, table: Table): string[] {
+export function formatUsageReport({ plot }: ReportInfo, table: Table): string[] {
   const drawn = table.columns.indexOf(plot.y[0] ?? '');
   const values = table.rows.map((row) => Math.max(0, Number(row[drawn] ?? 0)));
   const most = values.reduce((a, b) => Math.max(a, b), 0);
-  const lines = tableLines(table, (cell, column) => {
+  const lines = formatUsageTable(table, (cell, column) => {
     if (typeof cell !== 'number' || !table.columns[column]?.endsWith('_bytes')) return formatCell(cell);
-    return `${cell < 0 ? '-' : ''}${inBytes(Math.abs(cell))}`;
+    return `${cell < 0 ? '-' : ''}${formatBytes(Math.abs(cell))}`;
   });
   const width = lines.reduce((longest, line) => Math.max(longest, line.length), 0);
   const ends = [plot.y[0] ?? '', ...values.map((value) => bar(value, most))];

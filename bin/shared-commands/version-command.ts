@@ -4,17 +4,17 @@
  */
 import type { Command } from 'commander';
 import { z } from 'zod';
-import { behindText } from '../../node/status/version-text.js';
+import { formatVersionMismatch } from '../../node/status/version-text.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder, FOLDER_FORMAT, type FolderKind } from '../../protocol/runtime/data-folder.js';
-import { describeError, printable } from '../../protocol/runtime/errors.js';
+import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
 import { compareVersions, FIRST_VERSION, OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
-import { peersBehindText } from './peers-behind.js';
+import { formatPeerVersionSkew } from './peers-behind.js';
 
 const RESPONSE_TIMEOUT_MS = 5000;
 
@@ -34,8 +34,8 @@ interface RunningVersion {
   lines: string[];
 }
 
-export function addVersionCommand(program: Command, kind: FolderKind, optionsOf: OptionsOf<unknown>): void {
-  dataFlags(program.command('version'))
+export function addVersionCommand(program: Command, kind: FolderKind, optionsOf: OptionsResolver<unknown>): void {
+  addCommonFlags(program.command('version'))
     .description('Show the installed and running versions, and version differences in the network.')
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} version --json\n`)
     .action((flags: CommonFlags) =>
@@ -48,7 +48,7 @@ export function addVersionCommand(program: Command, kind: FolderKind, optionsOf:
 }
 
 /** Handles `--version` on a terminal by printing the details and exiting. Call this before parsing the command line. */
-export async function answerVersionOnTerminal(kind: FolderKind, optionsOf: OptionsOf<unknown>): Promise<void> {
+export async function printVersionIfInteractive(kind: FolderKind, optionsOf: OptionsResolver<unknown>): Promise<void> {
   const [flag, ...others] = process.argv.slice(2);
   const isAsked = (flag === '--version' || flag === '-V') && others.length === 0;
   if (!isAsked || !process.stdout.isTTY || !process.stderr.isTTY) return;
@@ -80,10 +80,14 @@ async function versions(kind: FolderKind, folder: string): Promise<{ result: obj
   if (running !== undefined) {
     const restart =
       compareVersions(running.version, version) < 0 ? ' Restart it to use the newer installed version.' : '';
-    lines.push(`The running ${kind} has version ${printable(running.version)}.${restart}`, ...running.lines);
+    lines.push(`The running ${kind} has version ${sanitiseForDisplay(running.version)}.${restart}`, ...running.lines);
   }
   const result = {
-    ...{ version, oldestPeerVersion: OLDEST_PEER_VERSION, programFormat: FOLDER_FORMAT, folder, format },
+    version,
+    oldestPeerVersion: OLDEST_PEER_VERSION,
+    programFormat: FOLDER_FORMAT,
+    folder,
+    format,
     runningVersion: running?.version ?? null,
     coordinatorVersion: running?.coordinatorVersion ?? null,
   };
@@ -93,13 +97,17 @@ async function versions(kind: FolderKind, folder: string): Promise<{ result: obj
 function queryRunningVersion(kind: FolderKind, folder: string): Promise<RunningVersion> {
   return within(systemClock, RESPONSE_TIMEOUT_MS, undefined, async (limit) => {
     const timeoutError = () => new Error(`The running ${kind} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s.`);
-    const call = (command: string) => orAborted(callControl(folder, command, {}), limit, timeoutError);
+    const call = (command: string) => raceWithAbortSignal(callControl(folder, command, {}), limit, timeoutError);
     if (kind === 'node') {
       const { node, network } = nodeStatus.parse(await call('status'));
       const coordinatorVersion = network?.coordinatorVersion;
-      return { version: node.version, coordinatorVersion, lines: behindText(node.version, coordinatorVersion) };
+      return {
+        version: node.version,
+        coordinatorVersion,
+        lines: formatVersionMismatch(node.version, coordinatorVersion),
+      };
     }
     const { version, peers } = listing.parse(await call('peers'));
-    return { version, coordinatorVersion: version, lines: peersBehindText(version, peers) };
+    return { version, coordinatorVersion: version, lines: formatPeerVersionSkew(version, peers) };
   });
 }

@@ -6,78 +6,82 @@
 import type { Server } from 'node:http';
 import type { Reports } from '../../protocol/ops/usage/report.js';
 import { ProxyRules } from '../../protocol/placement/proxies.js';
-import type { Lifecycle, Part } from '../../protocol/runtime/lifecycle.js';
-import { rosterAddresses } from '../../protocol/trust/roster.js';
-import { acceptTunnel, Places, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
-import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import type { Lifecycle, LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
+import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import { dashboardPages } from '../dashboard/pages.js';
-import { FirstVisits } from '../http/first-visit.js';
+import { createPublicPageRoutes } from '../dashboard/pages.js';
+import { LatencyProbePages } from '../http/first-visit.js';
 import { Gateway } from '../http/gateway.js';
-import { type HttpDeps, HttpDoor, type HttpOptions } from '../http/server.js';
+import {
+  CoordinatorHttpServer,
+  type CoordinatorHttpServerDeps,
+  type CoordinatorHttpServerOptions,
+} from '../http/server.js';
 import { serveCatalog } from '../peers/catalog.js';
 import { serveDeletion } from '../peers/deletion.js';
 import { serveDirectory } from '../peers/directory.js';
-import { erasureAnswers } from '../peers/erasure.js';
-import { relayChanges, relayHeartbeats } from '../peers/gossip.js';
+import { createErasureCallHandlers } from '../peers/erasure.js';
+import { relayHeartbeats, relayMembershipChanges } from '../peers/gossip.js';
 import { serveHandover } from '../peers/handover.js';
 import { serveLobby } from '../peers/lobby.js';
-import { MemberSearch } from '../peers/member-search.js';
+import { MissingMemberDialer } from '../peers/member-search.js';
 import { serveMembers } from '../peers/members.js';
 import { createRuleExchange } from '../peers/placement.js';
 import { Registrations } from '../peers/registration.js';
 import { serveSharing } from '../peers/sharing.js';
 import { serveStandby } from '../peers/standby.js';
-import { waitingFor } from '../repository/log-gaps.js';
+import { listNodesWithStrandedChanges } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
-import { createOperatorPage, type OperatorPage } from './operator-page.js';
-import { rosterKeeping, standbyPreparation } from './standby-services.js';
-import { type DoorFacts, peerListing, statusOf } from './status.js';
+import { createOperatorDashboard, type OperatorDashboard } from './operator-page.js';
+import { createCoordinatorListHooks, createStandbySyncService } from './standby-services.js';
+import { type AdapterStatusSource, buildPeerListing, getCoordinatorStatus } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
 
-export type CreateDoor = (
-  deps: HttpDeps,
-  options: HttpOptions,
-) => Part & { readonly address: string | undefined; readonly server?: Server };
+export type CreateCoordinatorHttpServer = (
+  deps: CoordinatorHttpServerDeps,
+  options: CoordinatorHttpServerOptions,
+) => LifecycleService & { readonly address: string | undefined; readonly server?: Server };
 
-export interface DoorsDeps {
+export interface CoordinatorAdaptersDeps {
   core: CoordinatorCore;
   /** The lifecycle to which the adapters and libp2p hosts are added. */
   lifecycle: Lifecycle;
-  createDoor?: CreateDoor | undefined;
-  monitor?: HttpDeps['monitor'];
+  createDoor?: CreateCoordinatorHttpServer | undefined;
+  monitor?: CoordinatorHttpServerDeps['monitor'];
   /** The usage reports shown on the operator dashboard. */
   reports?: Reports | undefined;
 }
 
-export interface CoordinatorDoors extends DoorFacts {
-  http: ReturnType<CreateDoor>;
+export interface CoordinatorAdapters extends AdapterStatusSource {
+  http: ReturnType<CreateCoordinatorHttpServer>;
   registrations: Registrations;
-  page: OperatorPage;
+  page: OperatorDashboard;
 }
 
-export function createDoors(deps: DoorsDeps): CoordinatorDoors {
-  const { core, lifecycle, createDoor = (...given) => new HttpDoor(...given) } = deps;
+export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): CoordinatorAdapters {
+  const { core, lifecycle, createDoor = (...given) => new CoordinatorHttpServer(...given) } = deps;
   const { options, key, log, clock, random, trustedProxies, host, lobby } = core;
   const { members, directory, registry, homes, sessions, terms, heads, reports, erasures, reachability } = core;
   const network = options.networkName;
 
   const agent = new TunnelAgent({ host, clock }, { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] });
-  const requestSlots = new Places({
+  const requestSlots = new KeyedSemaphore({
     placesMax: options['gateway.streamsPerNodeMax'],
     waitingMax: WAITING_PER_NODE_MAX,
   });
   const networkUrl = (): string =>
     options.publicUrl?.replace(/\/$/, '') ?? httpServer.address ?? `http://${options.listen}`;
-  const statusSource: DoorFacts = {
+  const statusSource: AdapterStatusSource = {
     networkUrl,
     problemOf: (peer, audience) => registrations.problemOf(peer, audience),
   };
-  const page = createOperatorPage({ core, facts: statusSource, lifecycle, reports: deps.reports });
+  const page = createOperatorDashboard({ core, facts: statusSource, lifecycle, reports: deps.reports });
   const proxies = new ProxyRules(core);
   const usesDbIp = () => core.geoStatus().state === 'ready';
-  const firstVisits = new FirstVisits({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
+  const firstVisits = new LatencyProbePages({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
   const gateway = new Gateway(
     {
       agent,
@@ -108,8 +112,11 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       registry,
       random,
       clock,
-      status: () => statusOf(core, statusSource, 'public'),
-      pages: dashboardPages({ listing: () => peerListing(core, statusSource, 'public'), more: page.mount }),
+      status: () => getCoordinatorStatus(core, statusSource, 'public'),
+      pages: createPublicPageRoutes({
+        listing: () => buildPeerListing(core, statusSource, 'public'),
+        more: page.mount,
+      }),
     },
     { listen: options.listen, trustedProxies },
   );
@@ -117,7 +124,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     {
       host,
       terms,
-      rosters: rosterKeeping(core),
+      rosters: createCoordinatorListHooks(core),
       registry,
       members,
       directory,
@@ -138,7 +145,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     })),
   );
 
-  lifecycle.add('standby', standbyPreparation(core));
+  lifecycle.add('standby', createStandbySyncService(core));
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl, registrations) });
   lifecycle.add('placement rules', createRuleExchange(core));
   lifecycle.add('registrations', registrations);
@@ -146,7 +153,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   lifecycle.add('http', httpServer);
   lifecycle.add('relayed requests', {
     start: () =>
-      host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
+      host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
         if (httpServer.server === undefined) stream.abort(new Error('this coordinator has no HTTP server'));
         else await acceptTunnel(httpServer.server, stream, { clock });
       }),
@@ -155,16 +162,16 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   lifecycle.add('gossip', {
     start: async () => {
       relayHeartbeats({ host, members, clock }, { network });
-      relayChanges({ host, members, clock }, { network });
+      relayMembershipChanges({ host, members, clock }, { network });
     },
   });
   lifecycle.add('lobby', lobby);
   const getAddresses = () => ({
-    addresses: rosterAddresses(host.addresses()),
-    lobby: rosterAddresses(lobby.addresses()),
+    addresses: stripPeerIdsFromAddresses(host.addresses()),
+    lobby: stripPeerIdsFromAddresses(lobby.addresses()),
   });
   lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, getAddresses()) });
-  lifecycle.add('member search', new MemberSearch(core));
+  lifecycle.add('member search', new MissingMemberDialer(core));
   // Stop the adapters before their hosts, so that the shutdown is not mistaken for a crash.
   lifecycle.add('doors', {
     stop: async () => {
@@ -201,12 +208,13 @@ async function serveCalls(
     authority,
     secondMachine,
     mayAnswer: (peer) => seat.isActive && (seat.partner === undefined || registrations.isRegistered(peer)),
-    waiting: async (account, except) => (core.placement.isLocalOnly(account) ? [] : waitingFor(core, account, except)),
+    waiting: async (account, except) =>
+      core.placement.isLocalOnly(account) ? [] : listNodesWithStrandedChanges(core, account, except),
     logs,
     clock,
     log,
   });
-  await serveDeletion({ host, judges, calls: erasureAnswers(core), clock, log });
+  await serveDeletion({ host, judges, calls: createErasureCallHandlers(core), clock, log });
   await serveCatalog(core);
   await serveSharing(core);
   await serveStandby(core);

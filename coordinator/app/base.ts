@@ -5,7 +5,7 @@
 
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { Tombstones } from '../../protocol/erasure/tombstones.js';
-import { BlobRules } from '../../protocol/placement/blob-rules.js';
+import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { EvictedLogs } from '../../protocol/placement/eviction.js';
 import { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { PlacementRules } from '../../protocol/placement/rules.js';
@@ -14,23 +14,23 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
+import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { Lineage } from '../../protocol/runtime/store/lineage.js';
+import { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { givesNumber } from '../directory/counters.js';
+import { isCounterWrite } from '../directory/counters.js';
 import { NetworkKey } from '../directory/network-key.js';
-import { Seat } from '../directory/seat.js';
+import { CoordinatorMachine } from '../directory/seat.js';
 import { DefaultGeoDatabase, type GeoSource, type GeoStatus } from '../members/default-geo.js';
-import { openLocator } from '../members/location.js';
+import { openIpLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { openBucket } from '../repository/bucket.js';
 import type { Election } from '../standby/election.js';
 import { StandbyFeeds } from '../standby/feed.js';
-import { settleIdentity } from './identity.js';
+import { ensureCoordinatorIdentity } from './identity.js';
 
-export interface CoreDeps {
+export interface CoordinatorCoreDeps {
   live: LiveCoordinatorOptions;
   folder: DataFolder;
   key: NodeKey;
@@ -38,7 +38,7 @@ export interface CoreDeps {
   clock: Clock;
   random: Random;
   fetch: typeof fetch;
-  createHost: CreateHost;
+  createHost: P2pHostFactory;
   openBlobs: typeof openBlobStore;
   /** The open store, which the caller closes. */
   opened: Store;
@@ -51,7 +51,7 @@ export interface CoreDeps {
    * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and
    * have no standby.
    */
-  seat?: Seat;
+  seat?: CoordinatorMachine;
   feeds?: StandbyFeeds;
   /** The leader election, or undefined if etcd is not configured. */
   election?: Pick<Election, 'status'> | undefined;
@@ -59,24 +59,27 @@ export interface CoreDeps {
   onRenewed: () => void;
 }
 
-export type CoreBase = Awaited<ReturnType<typeof openBase>>;
+export type CoordinatorBase = Awaited<ReturnType<typeof openCoordinatorBase>>;
 
-export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
+export async function openCoordinatorBase(options: CoordinatorOptions, deps: CoordinatorCoreDeps) {
   const { folder, key, clock, random, opened, lifecycle, live } = deps;
   const network = options.networkName;
 
-  const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16), givesNumber));
+  const lineage = lifecycle.add(
+    'lineage',
+    await DataFolderLineage.open(opened, clock, randomHex(random, 16), isCounterWrite),
+  );
   const { store } = lineage;
   const isFromKey = folder.info.fromKey ?? false;
-  const knownKey = await settleIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
+  const knownKey = await ensureCoordinatorIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
   const networkKey = new NetworkKey({ signer: key, random }, knownKey);
   const bucket = await openBucket(options, { clock, environment: process.env });
   const source = options['geo.useDefault'] ? deps.geoSource : undefined;
   const defaultGeo =
     source && lifecycle.add('location database', new DefaultGeoDatabase({ source, clock, log: deps.log }));
-  let locate = await openLocator(options, defaultGeo);
+  let locate = await openIpLocator(options, defaultGeo);
   live.prepare(['locations', 'geo.database'], async (next) => {
-    const locator = await openLocator(next, defaultGeo);
+    const locator = await openIpLocator(next, defaultGeo);
     return () => {
       locate = locator;
     };
@@ -90,7 +93,7 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
   const placement = new PlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
   return {
     ...deps,
-    seat: deps.seat ?? (await Seat.open({ store: opened, signer: key, clock, random }, folder.info)),
+    seat: deps.seat ?? (await CoordinatorMachine.open({ store: opened, signer: key, clock, random }, folder.info)),
     feeds: deps.feeds ?? new StandbyFeeds(deps),
     options,
     network,
@@ -98,7 +101,7 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
     store,
     tombstones,
     placement,
-    blobRules: new BlobRules({ policy: placement, store }),
+    blobRules: new BlobPlacementRules({ policy: placement, store }),
     evicted: await EvictedLogs.open(store, placement),
     isFromKey,
     networkKey,

@@ -3,11 +3,11 @@
  * member list.
  */
 import { issueCredential } from '../../protocol/trust/credential.js';
-import { memberKey } from '../../protocol/trust/members.js';
-import { isUpgradedVersion } from '../../protocol/wire/versions.js';
+import { memberStoreKey } from '../../protocol/trust/members.js';
+import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import type { Peer } from '../members/peer.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 
 export interface EntranceRow {
@@ -44,13 +44,16 @@ export async function setEntrance(core: Core, nameOrPeerId: string, isApproved: 
     if (refused[0] !== undefined) throw refused[0];
     core.log.info({ peer: peerId, isApproved }, 'entrance approval changed');
   }
-  await core.secondMachine.secure([{ ns: NAMESPACES.members, key: memberKey(peerId) }], 'mergeable');
+  await core.secondMachine.secure(
+    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: memberStoreKey(peerId) }],
+    'mergeable',
+  );
   return toEntranceRow(peer);
 }
 
 function getIneligibleReason({ record }: Peer): string | undefined {
   if (record.state !== 'serving') return `it is ${record.state}`;
-  return isUpgradedVersion(record.version) ? undefined : `it runs version ${record.version}`;
+  return isAtLeastVersion030(record.version) ? undefined : `it runs version ${record.version}`;
 }
 
 function toEntranceRow({ record, routable }: Peer): EntranceRow {

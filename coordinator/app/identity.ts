@@ -2,20 +2,20 @@
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { coordinatorErrors } from '../errors.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 /**
  * Stores the network name and PeerId on the first start, and verifies them on later starts.
  * @returns The network key, or undefined if it must first be recovered from a node.
  */
-export async function settleIdentity(
+export async function ensureCoordinatorIdentity(
   store: Store,
   random: Random,
   identity: { network: string; peerId: string },
   isFromKey: boolean,
 ): Promise<string | undefined> {
   const read = async (name: string) => {
-    const bytes = await store.get(NAMESPACES.meta, name);
+    const bytes = await store.get(COORDINATOR_STORE_NAMESPACES.meta, name);
     return bytes === undefined ? undefined : Buffer.from(bytes).toString('utf8');
   };
   const stored = { network: await read('network'), peerId: await read('peerId'), networkKey: await read('networkKey') };
@@ -28,7 +28,7 @@ export async function settleIdentity(
   const networkKey = stored.networkKey ?? (isFromKey ? undefined : randomHex(random, 32));
   await store.commit(
     Object.entries({ ...identity, ...(networkKey && { networkKey }) }).map(([key, value]) => ({
-      ns: NAMESPACES.meta,
+      ns: COORDINATOR_STORE_NAMESPACES.meta,
       key,
       value,
     })),

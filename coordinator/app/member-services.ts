@@ -3,55 +3,63 @@
  * `later` gives access to services that are built afterwards, and must not be called during construction.
  */
 
-import { FastLane } from '../../protocol/blobs/fast-lane.js';
-import { reachCall } from '../../protocol/calls/members.js';
-import { backupStatus } from '../../protocol/ops/backup/record.js';
-import type { Gate, Host } from '../../protocol/runtime/p2p/host.js';
-import { memberGate, openGate } from '../../protocol/trust/gater.js';
+import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import { indirectProbeCall } from '../../protocol/calls/members.js';
+import { readBackupStatus } from '../../protocol/ops/backup/record.js';
+import type { ConnectionGate, Host } from '../../protocol/runtime/p2p/host.js';
+import { isOrWasCoordinatorMachine } from '../../protocol/trust/coordinator-list.js';
+import { allowAllPeersGate, createMembersOnlyGate } from '../../protocol/trust/gater.js';
 import { MemberList } from '../../protocol/trust/members.js';
-import { isOrWasSeat } from '../../protocol/trust/roster.js';
-import { call } from '../../protocol/wire/rpc.js';
-import { Counters } from '../directory/counters.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import { CoordinatorCounters } from '../directory/counters.js';
 import { Directory } from '../directory/directory.js';
 import { Invitations } from '../directory/invitations.js';
 import { Sessions } from '../directory/sessions.js';
-import { SignIn } from '../directory/sign-in.js';
-import { Terms } from '../directory/terms.js';
+import { SignInVerifier } from '../directory/sign-in.js';
+import { CoordinatorTerms } from '../directory/terms.js';
 import { Drains } from '../drains/drains.js';
-import { Demands } from '../homes/demands.js';
-import { gapsFor } from '../homes/fit.js';
+import { AccountRequirementsStore } from '../homes/demands.js';
+import { createRequirementGapCounter } from '../homes/fit.js';
 import { Homes } from '../homes/homes.js';
-import { LostHomes } from '../homes/lost-homes.js';
-import { Misplaced } from '../homes/misplaced.js';
-import { Moves } from '../homes/moves.js';
-import { Catalogs } from '../members/catalogs.js';
+import { LostNodeFailover } from '../homes/lost-homes.js';
+import { MisplacedAccountMover } from '../homes/misplaced.js';
+import { AccountMover } from '../homes/moves.js';
+import { MemberToolCatalogs } from '../members/catalogs.js';
 import { locateNode } from '../members/location.js';
 import { Registry } from '../members/registry.js';
-import { Witnesses } from '../members/witnesses.js';
-import { NAMESPACES } from '../namespaces.js';
-import { NetworkHolders } from '../peers/holders.js';
+import { IndirectProber } from '../members/witnesses.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { HolderQueryClient } from '../peers/holders.js';
 import { ReachabilityCheck } from '../peers/reachability.js';
-import type { Forwarding } from '../repository/forwarding.js';
-import { Heads } from '../repository/heads.js';
-import { logEntries, missingOf } from '../repository/log-gaps.js';
+import type { LogEntryForwarder } from '../repository/forwarding.js';
+import { ReportedLogHeads } from '../repository/heads.js';
+import { countRepositoryLogEntries, countStrandedChanges } from '../repository/log-gaps.js';
 import type { Repository } from '../repository/repository.js';
-import { Authority } from '../standby/authority.js';
-import type { CoreBase } from './base.js';
+import { CoordinatorQuorum } from '../standby/authority.js';
+import type { CoordinatorBase } from './base.js';
 
-export type Registers = ReturnType<typeof createRegisters>;
+export type RegistryServices = ReturnType<typeof createRegistryServices>;
 export type HomeServices = ReturnType<typeof createHomeServices>;
 export type AccessServices = ReturnType<typeof createAccessServices>;
-export type Hosts = Awaited<ReturnType<typeof createHosts>>;
+export type CoordinatorHosts = Awaited<ReturnType<typeof createCoordinatorHosts>>;
 
 /** Creates the persistent registries of members and accounts. */
-export function createRegisters(base: CoreBase, later: { forwarding(): Forwarding; host(): Host }) {
+export function createRegistryServices(
+  base: CoordinatorBase,
+  later: { forwarding(): LogEntryForwarder; host(): Host },
+) {
   const { options, live, lifecycle, network, key, store, lineage, seat, isFromKey, clock, log } = base;
-  const counters = lifecycle.add('counters', new Counters({ store, seat }, { isFromKey }));
+  const counters = lifecycle.add('counters', new CoordinatorCounters({ store, seat }, { isFromKey }));
   const members = lifecycle.add(
     'members',
     new MemberList(
       { store, log },
-      { network, coordinator: key.peerId, namespace: NAMESPACES.members, membersMax: options.peersMax * 2 },
+      {
+        network,
+        coordinator: key.peerId,
+        namespace: COORDINATOR_STORE_NAMESPACES.members,
+        membersMax: options.peersMax * 2,
+      },
     ),
   );
   const directory = lifecycle.add(
@@ -85,7 +93,7 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
     ),
   );
   base.placement.use({ members, statusOf: (peer) => registry.get(peer)?.record, standby: () => seat.partner });
-  const authority = new Authority({
+  const authority = new CoordinatorQuorum({
     seat,
     registry,
     holdsLease: () => base.election?.status().holdsLease ?? false,
@@ -97,24 +105,25 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
 
 /** Creates the services that assign each account its home node. */
 export function createHomeServices(
-  base: CoreBase,
-  { directory, registry }: Registers,
+  base: CoordinatorBase,
+  { directory, registry }: RegistryServices,
   later: { host(): Host; repository(): Repository },
 ) {
   const { options, live, lifecycle, clock, log } = base;
-  const heads = new Heads();
+  const heads = new ReportedLogHeads();
   const witnesses = lifecycle.add(
     'witnesses',
-    new Witnesses({
-      ask: async (witness, peer, signal) => (await call(later.host(), witness, reachCall, { peer }, signal)).reached,
+    new IndirectProber({
+      ask: async (witness, peer, signal) =>
+        (await callPeer(later.host(), witness, indirectProbeCall, { peer }, signal)).reached,
       registry,
       clock,
       log,
     }),
   );
-  const catalogs = new Catalogs({ registry });
+  const catalogs = new MemberToolCatalogs({ registry });
   // Nodes repeat their requirement reports, so these writes are excluded from restore detection.
-  const demands = new Demands({ store: base.lineage.uncounted, isErased: base.tombstones.has, clock });
+  const demands = new AccountRequirementsStore({ store: base.lineage.uncounted, isErased: base.tombstones.has, clock });
   const homes = new Homes(
     {
       directory,
@@ -122,15 +131,15 @@ export function createHomeServices(
       witnesses,
       async fit(account) {
         const demand = await demands.of(account);
-        return { demand, gapOf: gapsFor(demand, catalogs) };
+        return { demand, gapOf: createRequirementGapCounter(demand, catalogs) };
       },
       placement: base.placement,
       // The repository has no log of a local-only account, so the missing entries are unknown.
       missing: async (account) =>
         base.placement.isLocalOnly(account)
           ? undefined
-          : missingOf({ heads, registry, repository: later.repository() }, account),
-      logEntries: (account) => logEntries({ repository: later.repository() }, account),
+          : countStrandedChanges({ heads, registry, repository: later.repository() }, account),
+      logEntries: (account) => countRepositoryLogEntries({ repository: later.repository() }, account),
       clock,
       log,
     },
@@ -145,7 +154,7 @@ export function createHomeServices(
       },
     })),
   );
-  const moves = new Moves(
+  const moves = new AccountMover(
     { homes, registry, demands, catalogs, clock },
     live.follow(() => ({ wellMs: options['liveness.wellMs'], graceMs: options['liveness.graceMinutes'] * 60_000 })),
   );
@@ -153,10 +162,13 @@ export function createHomeServices(
 }
 
 /** Creates the services for user sign-in, node invitations and coordinator terms. */
-export function createAccessServices(base: CoreBase, { counters, members, directory, registry, authority }: Registers) {
+export function createAccessServices(
+  base: CoordinatorBase,
+  { counters, members, directory, registry, authority }: RegistryServices,
+) {
   const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
   const sessions = lifecycle.add('sessions', new Sessions({ store, clock, random, signer: key, directory }, options));
-  const signIn = new SignIn({ directory, clock });
+  const signIn = new SignInVerifier({ directory, clock });
   const invitations = lifecycle.add(
     'invitations',
     new Invitations(
@@ -176,20 +188,22 @@ export function createAccessServices(base: CoreBase, { counters, members, direct
 
   const terms = lifecycle.add(
     'terms',
-    new Terms(
+    new CoordinatorTerms(
       { store, lineage, counters, invitations, networkKey, seat: base.seat, signer: key, clock, log },
-      { network, storeId: folder.info.storeId, isRestored: backupStatus(folder.path).restoredFrom !== null },
+      { network, storeId: folder.info.storeId, isRestored: readBackupStatus(folder.path).restoredFrom !== null },
     ),
   );
   return { sessions, signIn, invitations, terms };
 }
 
 /** Creates two libp2p hosts: one for members, and the lobby for joining nodes. adapters.ts starts both. */
-export async function createHosts(base: CoreBase, { members }: Registers) {
+export async function createCoordinatorHosts(base: CoordinatorBase, { members }: RegistryServices) {
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };
-  const membersOnly = memberGate({ members, clock });
-  const gate: Gate = { admits: (peer) => membersOnly.admits(peer) || isOrWasSeat(base.seat.roster, peer) };
+  const membersOnly = createMembersOnlyGate({ members, clock });
+  const gate: ConnectionGate = {
+    admits: (peer) => membersOnly.admits(peer) || isOrWasCoordinatorMachine(base.seat.roster, peer),
+  };
   const host = await createHost(
     { ...hostDeps, gate },
     {
@@ -201,21 +215,25 @@ export async function createHosts(base: CoreBase, { members }: Registers) {
       peersMax: options.peersMax,
     },
   );
-  const fastLane = new FastLane({ host, clock, random, log });
+  const fastLane = new FastTransferChannel({ host, clock, random, log });
   const lobby = await createHost(
-    { ...hostDeps, gate: openGate },
+    { ...hostDeps, gate: allowAllPeersGate },
     { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
   );
   return { host, fastLane, lobby };
 }
 
 /** Creates the services that react when a member is lost, unreachable or draining. */
-export function createSupervision(base: CoreBase, services: Registers & HomeServices & Hosts, repository: Repository) {
+export function createMemberSupervision(
+  base: CoordinatorBase,
+  services: RegistryServices & HomeServices & CoordinatorHosts,
+  repository: Repository,
+) {
   const { options, live, lifecycle, network, key, store, fetch: fetcher, clock, random, log } = base;
   const { counters, directory, registry, homes, witnesses, host } = services;
   lifecycle.add(
     'lost homes',
-    new LostHomes(
+    new LostNodeFailover(
       { directory, registry, homes, witnesses, clock, log },
       live.follow(() => ({ graceMs: options['liveness.graceMinutes'] * 60_000 })),
     ),
@@ -223,7 +241,7 @@ export function createSupervision(base: CoreBase, services: Registers & HomeServ
 
   lifecycle.add(
     'misplaced accounts',
-    new Misplaced({ placement: base.placement, directory, registry, homes, clock, log }),
+    new MisplacedAccountMover({ placement: base.placement, directory, registry, homes, clock, log }),
   );
   const reachability = new ReachabilityCheck({ clock, random, fetch: fetcher }, options);
   const drains = lifecycle.add(
@@ -235,7 +253,7 @@ export function createSupervision(base: CoreBase, services: Registers & HomeServ
         counters,
         store,
         isErased: base.tombstones.has,
-        queries: new NetworkHolders({ host, repository, clock }),
+        queries: new HolderQueryClient({ host, repository, clock }),
         signer: key,
         clock,
         random,

@@ -1,13 +1,13 @@
 /**
  * Registers the coordinator's metrics. The composition root calls this after building the core and before starting it.
  */
-import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
-import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
+import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
+import { registerP2pMetrics } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
-import { declareNodes } from './node-metrics.js';
+import { declareNetworkNodeMetrics } from './node-metrics.js';
 
 type Sources = Pick<
   CoordinatorCore,
@@ -15,11 +15,16 @@ type Sources = Pick<
 >;
 
 /** Registers the coordinator's metrics. The returned service must start after the repository. */
-export function declareCoordinator(metrics: Metrics, core: Sources): Part {
+export function declareCoordinatorMetrics(metrics: Metrics, core: Sources): LifecycleService {
   const { folder, host, directory, repository, rebuild, scrub, deletion } = core;
-  const disk = declareDisk(metrics, { folders: { data: folder.path }, blobs: () => repository.blobs, scrub, deletion });
-  declareHost(metrics, () => host.figures?.());
-  declareNodes(metrics, core);
+  const disk = registerDiskMetrics(metrics, {
+    folders: { data: folder.path },
+    blobs: () => repository.blobs,
+    scrub,
+    deletion,
+  });
+  registerP2pMetrics(metrics, () => host.figures?.());
+  declareNetworkNodeMetrics(metrics, core);
   const moves = metrics.counter('galaxy_network_account_moves_total', 'Accounts moved to another home node.');
   directory.onRehomed(({ from, to }) => {
     if (from !== to) moves.inc();
@@ -47,7 +52,7 @@ export function declareCoordinator(metrics: Metrics, core: Sources): Part {
 }
 
 /** Registers the standby metrics, which both roles report. A network without a standby has no samples. */
-export function declareStandby(metrics: Metrics, read: () => StandbyStatus | null): void {
+export function declareStandbyMetrics(metrics: Metrics, read: () => StandbyStatus | null): void {
   const status = metrics.once(read);
   const gauge = (name: string, help: string, value: (known: StandbyStatus) => number | boolean | undefined) =>
     metrics.gauge(name, help, () => {

@@ -1,20 +1,28 @@
-/** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+/** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/operate/upgrading.md. */
 
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
-import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
-import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
+import { dropAccountIndexes, findLogDowngradeBlockers, indexAccounts } from '../../protocol/log/format-2.js';
+import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
-import { seatObstacles } from '../directory/seat.js';
-import { dropDemands } from '../homes/demands.js';
-import { placementObstacles } from '../homes/placement-undo.js';
+import {
+  collectDowngradeBlockers,
+  type Migration,
+  type MigrationStep,
+} from '../../protocol/runtime/store/migrations/migration.js';
+import { findStandbyDowngradeBlockers } from '../directory/seat.js';
+import { dropAccountRequirements } from '../homes/demands.js';
+import { findPlacementDowngradeBlockers } from '../homes/placement-undo.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles, libraryObstacles, seatObstacles];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
+  findPlacementDowngradeBlockers,
+  findLibraryDowngradeBlockers,
+  findStandbyDowngradeBlockers,
+];
 
-const checkInstitutionLogs: Step = {
+const checkInstitutionLogs: MigrationStep = {
   doing: "checking the institutions' logs",
   run: (deps) =>
     dropForgedSegments(deps, { coordinator: DataFolder.open(deps.folder.path, 'coordinator').info.peerId }),
@@ -31,15 +39,15 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
       forward: [indexAccounts],
       back: [writeOutSmallBlobs, dropAccountIndexes],
       filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
-      obstacles: logObstacles,
+      obstacles: findLogDowngradeBlockers,
     },
     {
       to: 3,
       versionBefore: '0.2.0',
       forward: [checkInstitutionLogs, indexAccounts],
-      back: [dropDemands],
+      back: [dropAccountRequirements],
       filesAway: async () => [],
-      obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),
+      obstacles: (store) => collectDowngradeBlockers(store, FORMAT_3_OBSTACLES),
     },
   ];
 }

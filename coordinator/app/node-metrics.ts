@@ -1,17 +1,17 @@
 /** Metrics about the network's nodes: counts by state, and a few series per node. */
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
-import { countBy, inSeconds } from '../../protocol/ops/monitor/samples.js';
+import { countByLabel, msToSeconds } from '../../protocol/ops/monitor/samples.js';
 import type { Directory } from '../directory/directory.js';
 import { PEER_STATES, type Peer } from '../members/peer.js';
 import type { Presence } from '../members/presence.js';
 import type { Registry } from '../members/registry.js';
 
-export interface NodeSources {
+export interface NetworkNodeMetricsDeps {
   registry: Pick<Registry, 'list'>;
   directory: Pick<Directory, 'homes'>;
 }
 
-export const NODES_WITH_SERIES_MAX = 1000;
+export const NODES_WITH_METRICS_MAX = 1000;
 const PRESENCES: readonly Presence[] = ['alive', 'away', 'unroutable', 'dead', 'left'];
 /** Per-node labels. Nodes of one institution share a name, so the node number distinguishes them. */
 const LABELS = ['node', 'number'];
@@ -26,22 +26,22 @@ function selectReportedNodes(expected: readonly Peer[]): Peer[] {
   const rank = ({ presence }: Peer) => Number(presence === 'alive');
   return [...expected]
     .sort((a, b) => rank(a) - rank(b) || a.record.nodeNumber - b.record.nodeNumber)
-    .slice(0, NODES_WITH_SERIES_MAX);
+    .slice(0, NODES_WITH_METRICS_MAX);
 }
 
-export function declareNodes(metrics: Metrics, { registry, directory }: NodeSources): void {
+export function declareNetworkNodeMetrics(metrics: Metrics, { registry, directory }: NetworkNodeMetricsDeps): void {
   const all = metrics.once(() => registry.list());
   const expected = metrics.once(() => all().filter(isExpected));
   const shown = metrics.once(() => selectReportedNodes(expected()));
   metrics.gauges('galaxy_network_nodes', `Nodes by state: ${PEER_STATES.join(', ')}.`, ['state'], () =>
-    countBy(PEER_STATES, all(), ({ record }) => record.state),
+    countByLabel(PEER_STATES, all(), ({ record }) => record.state),
   );
   metrics.gauges(
     'galaxy_network_presence',
     `Nodes that are not revoked, by presence: ${PRESENCES.join(', ')}.`,
     ['presence'],
     () =>
-      countBy(
+      countByLabel(
         PRESENCES,
         all().filter(({ record }) => record.state !== 'revoked'),
         ({ presence }) => presence,
@@ -52,7 +52,7 @@ export function declareNodes(metrics: Metrics, { registry, directory }: NodeSour
   );
   metrics.gauge(
     'galaxy_network_nodes_omitted',
-    `Nodes that have no per-node series because the limit of ${NODES_WITH_SERIES_MAX} was reached.`,
+    `Nodes that have no per-node series because the limit of ${NODES_WITH_METRICS_MAX} was reached.`,
     () => expected().length - shown().length,
   );
 
@@ -75,7 +75,7 @@ export function declareNodes(metrics: Metrics, { registry, directory }: NodeSour
   perNodeGauge(
     'galaxy_network_node_away_until_timestamp_seconds',
     'When a node that announced its absence is expected back.',
-    (peer) => inSeconds(peer.awayUntil),
+    (peer) => msToSeconds(peer.awayUntil),
   );
   perNodeGauge('galaxy_network_node_accounts', 'Accounts whose home is the node.', ({ record }) =>
     directory.homes(record.peerId),

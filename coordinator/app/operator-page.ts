@@ -1,33 +1,33 @@
 /** Builds the operator dashboard from the monitoring services (watch/) and its HTTP adapter (dashboard/). */
 
-import { faultCall } from '../../protocol/calls/fault.js';
+import { injectFaultCall } from '../../protocol/calls/fault.js';
 import type { Reports } from '../../protocol/ops/usage/report.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { inBytes } from '../../protocol/runtime/text/amounts.js';
-import { call } from '../../protocol/wire/rpc.js';
-import { Feed, type FeedDeps } from '../dashboard/feed.js';
-import { PAGE_PATH, refuseRootWorkers } from '../dashboard/guard.js';
-import { addRefusal, addSite, OwnListener } from '../dashboard/site.js';
-import type { HttpDeps } from '../http/server.js';
-import { redirectProblems } from '../members/redirects.js';
-import { NetworkHolders } from '../peers/holders.js';
-import { standbyText, standbyWarnings } from '../standby/status.js';
-import { Chronicle } from '../watch/chronicle.js';
-import { DrainWatch } from '../watch/drain-watch.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import { DashboardFeed, type DashboardFeedDeps } from '../dashboard/feed.js';
+import { DASHBOARD_PATH, rejectRootServiceWorkers } from '../dashboard/guard.js';
+import { addDashboardRoutes, addDashboardUnavailableRoutes, DashboardServer } from '../dashboard/site.js';
+import type { CoordinatorHttpServerDeps } from '../http/server.js';
+import { findRedirectProblems } from '../members/redirects.js';
+import { HolderQueryClient } from '../peers/holders.js';
+import { formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
+import { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { EventLog } from '../watch/event-log.js';
+import { NetworkEventRecorder } from '../watch/event-recorder.js';
 import { GameDay } from '../watch/game-day.js';
 import { LoadHistory } from '../watch/load-history.js';
 import { OperatorSessions } from '../watch/operator-sessions.js';
-import { ReceiptBook } from '../watch/receipt-book.js';
+import { DrainReceiptReader } from '../watch/receipt-book.js';
 import { explainRouting } from '../watch/routing-view.js';
-import { Ways } from '../watch/ways.js';
+import { TrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { CoordinatorCore } from './core.js';
-import { invite, revoke } from './operator.js';
-import { standbyStatusOf } from './standby-services.js';
-import { type DoorFacts, peerListing } from './status.js';
+import { inviteNode, revokeNode } from './operator.js';
+import { getStandbyStatus } from './standby-services.js';
+import { type AdapterStatusSource, buildPeerListing } from './status.js';
 
 /** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
@@ -42,23 +42,23 @@ export interface OperatorAccess {
   signOutAll(): Promise<number>;
 }
 
-export interface OperatorPage extends OperatorAccess {
+export interface OperatorDashboard extends OperatorAccess {
   /** Adds the dashboard's routes to the network's HTTP server. */
-  mount: HttpDeps['pages'];
-  ways: Ways;
-  feed: Feed;
+  mount: CoordinatorHttpServerDeps['pages'];
+  ways: TrafficFlowCounter;
+  feed: DashboardFeed;
   gameDay: GameDay;
 }
 
-export interface OperatorPageDeps {
+export interface OperatorDashboardDeps {
   core: CoordinatorCore;
-  facts: DoorFacts;
+  facts: AdapterStatusSource;
   lifecycle: Lifecycle;
   /** The usage reports. If undefined, the dashboard shows that no reports are available. */
   reports: Reports | undefined;
 }
 
-export function createOperatorPage({ core, facts, lifecycle, reports }: OperatorPageDeps): OperatorPage {
+export function createOperatorDashboard({ core, facts, lifecycle, reports }: OperatorDashboardDeps): OperatorDashboard {
   const { options, clock, random, log, registry, invitations } = core;
   const isOn = options['dashboard.enabled'];
   const listen = isOn ? options['dashboard.listen'] : null;
@@ -66,30 +66,44 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
   const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
   const events = new EventLog({ store, clock, log });
   const sessions = new OperatorSessions({ store, clock, random });
-  const ways = new Ways(clock);
+  const ways = new TrafficFlowCounter(clock);
   const loads = new LoadHistory();
-  const drains = new DrainWatch(core);
+  const drains = new DrainProgressMonitor(core);
   const gameDay = createGameDay(core, events);
-  const feed = new Feed({ look: () => getDashboardSnapshot(core, facts, events), ways: () => ways.list(), clock });
+  const feed = new DashboardFeed({
+    look: () => getDashboardSnapshot(core, facts, events),
+    ways: () => ways.list(),
+    clock,
+  });
   const url = (): string =>
     ownListener === undefined
       ? facts.networkUrl()
       : (options['dashboard.publicUrl']?.replace(/\/$/, '') ?? ownListener.address ?? '');
-  const site: Parameters<typeof addSite>[1] = {
-    ...{ sessions, feed, events, loads, drains, gameDay, reports, registry, invitations, clock, log },
-    receipts: new ReceiptBook({ store, coordinator: core.key.peerId }),
-    invite: (invitation) => invite(core, invitation),
-    revoke: (who, reason) => revoke(core, who, reason),
+  const site: Parameters<typeof addDashboardRoutes>[1] = {
+    sessions,
+    feed,
+    events,
+    loads,
+    drains,
+    gameDay,
+    reports,
+    registry,
+    invitations,
+    clock,
+    log,
+    receipts: new DrainReceiptReader({ store, coordinator: core.key.peerId }),
+    invite: (invitation) => inviteNode(core, invitation),
+    revoke: (who, reason) => revokeNode(core, who, reason),
     explain: (address) => explainRouting(core, address),
     isSecure: () => url().startsWith('https:'),
     isOwnOrigin: listen !== null,
   };
-  const ownListener = listen === null ? undefined : new OwnListener(site, { listen });
+  const ownListener = listen === null ? undefined : new DashboardServer(site, { listen });
 
   if (isOn) {
     let release: Cancel | undefined;
     lifecycle.add('events', events);
-    lifecycle.add('chronicle', new Chronicle({ ...core, events }));
+    lifecycle.add('chronicle', new NetworkEventRecorder({ ...core, events }));
     lifecycle.add('load history', {
       start: async () => {
         release = registry.onChange(({ record, load, routable }) => {
@@ -110,14 +124,14 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
     feed,
     gameDay,
     mount: (app) => {
-      if (!isOn || ownListener !== undefined) return addRefusal(app, isOn ? 'elsewhere' : 'off');
-      refuseRootWorkers(app);
-      addSite(app, site);
+      if (!isOn || ownListener !== undefined) return addDashboardUnavailableRoutes(app, isOn ? 'elsewhere' : 'off');
+      rejectRootServiceWorkers(app);
+      addDashboardRoutes(app, site);
     },
     link: () => {
       if (!isOn) throw dashboardErrors('off');
       const { secret, expiresAt } = sessions.newLink();
-      return { url: `${url()}${PAGE_PATH}/#sign-in=${secret}`, expiresAt };
+      return { url: `${url()}${DASHBOARD_PATH}/#sign-in=${secret}`, expiresAt };
     },
     signOutAll: async () => {
       if (!isOn) throw dashboardErrors('off');
@@ -128,16 +142,20 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
   };
 }
 
-function getDashboardSnapshot(core: CoordinatorCore, facts: DoorFacts, events: EventLog): ReturnType<FeedDeps['look']> {
-  const { network, peers, repository, notice, rebuild } = peerListing(core, facts, 'operator');
-  const standby = standbyStatusOf(core);
+function getDashboardSnapshot(
+  core: CoordinatorCore,
+  facts: AdapterStatusSource,
+  events: EventLog,
+): ReturnType<DashboardFeedDeps['look']> {
+  const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
+  const standby = getStandbyStatus(core);
   const notices = [
     notice,
     core.geoStatus().problem,
-    ...(standby === null ? [] : standbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
+    ...(standby === null ? [] : getStandbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository is not accepting new data: ${repository.problem}`,
     rebuild &&
-      `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${inBytes(repository.bytes)}.`,
+      `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${formatBytes(repository.bytes)}.`,
   ];
   return {
     nodes: peers,
@@ -146,8 +164,8 @@ function getDashboardSnapshot(core: CoordinatorCore, facts: DoorFacts, events: E
       version: packageVersion(),
       repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)) },
       notices: notices.filter((text) => typeof text === 'string'),
-      ...(standby && { standby: standbyText(standby) }),
-      redirects: redirectProblems(peers, facts.networkUrl()),
+      ...(standby && { standby: formatStandbyStatus(standby) }),
+      redirects: findRedirectProblems(peers, facts.networkUrl()),
       usesDbIp: core.geoStatus().state === 'ready',
       isGameDay: core.options['dashboard.gameDay'],
       lastEvent: events.lastId,
@@ -159,11 +177,16 @@ function createGameDay(core: CoordinatorCore, events: EventLog): GameDay {
   const { options, key, host, registry, directory, homes, repository, clock, log } = core;
   return new GameDay(
     {
-      ...{ registry, directory, homes, events, clock, log },
-      queries: new NetworkHolders({ host, repository, clock }),
+      registry,
+      directory,
+      homes,
+      events,
+      clock,
+      log,
+      queries: new HolderQueryClient({ host, repository, clock }),
       needed: () => repository.accounts.needs.all(),
       repository: key.peerId,
-      inflict: async (node, fault, signal) => (await call(host, node, faultCall, { fault }, signal)).isAgreed,
+      inflict: async (node, fault, signal) => (await callPeer(host, node, injectFaultCall, { fault }, signal)).isAgreed,
     },
     core.live.follow(() => ({
       isAllowed: options['dashboard.gameDay'],

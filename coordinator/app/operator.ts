@@ -1,13 +1,13 @@
 /** Operator commands that change the network. They are documented on `Coordinator` (coordinator.ts). */
-import { DAY_MS } from '../../protocol/deletion/verdict.js';
-import { revocationKey } from '../../protocol/trust/members.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
+import { revocationStoreKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
 import { coordinatorErrors } from '../errors.js';
 import { parseLocation } from '../members/location.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 
-export function invite(
+export function inviteNode(
   { options, invitations, lobby }: Pick<CoordinatorCore, 'options' | 'invitations' | 'lobby'>,
   { name, at, days }: { name: string; at?: string; days?: number },
 ): Promise<{ line: string; expiresAt: number }> {
@@ -19,7 +19,7 @@ export function invite(
   });
 }
 
-export async function revoke(
+export async function revokeNode(
   core: Pick<CoordinatorCore, 'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry'> &
     Partial<Pick<CoordinatorCore, 'secondMachine'>>,
   selector: string,
@@ -33,11 +33,14 @@ export async function revoke(
     await store.commit([op]);
     await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
   }
-  await core.secondMachine?.secure([{ ns: NAMESPACES.members, key: revocationKey(peerId) }], 'mergeable');
+  await core.secondMachine?.secure(
+    [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: revocationStoreKey(peerId) }],
+    'mergeable',
+  );
   return { peerId, name };
 }
 
-export async function rehome(
+export async function rehomeUsers(
   { registry, directory, homes }: Pick<CoordinatorCore, 'registry' | 'directory' | 'homes'>,
   selector: { login: string } | { from: string },
   to: string,

@@ -1,44 +1,48 @@
 /** Builds the repository and the services that read, rebuild and clean it. core.ts calls these functions in order. */
 
-import type { ScrubDeps } from '../../protocol/blobs/scrub.js';
-import { Scrub } from '../../protocol/blobs/scrub.js';
-import type { Judges } from '../../protocol/deletion/deletion.js';
-import { Deletion } from '../../protocol/deletion/deletion.js';
-import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import type { BlobScrubberDeps } from '../../protocol/blobs/scrub.js';
+import { BlobScrubber } from '../../protocol/blobs/scrub.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
+import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
+import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
-import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
-import { usageKey } from '../../protocol/ops/usage/rows.js';
+import { AccountEraser, type ErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
+import { deriveUsagePseudonymKey } from '../../protocol/ops/usage/rows.js';
 import { Usage } from '../../protocol/ops/usage/usage.js';
-import { Eviction } from '../../protocol/placement/eviction.js';
-import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
-import { NAMESPACES } from '../namespaces.js';
-import { MemberSources } from '../peers/sources.js';
-import { DeletionJudges } from '../repository/deletion-judges.js';
-import { Erasures } from '../repository/erasures.js';
-import { Forwarding } from '../repository/forwarding.js';
-import { Rebuild } from '../repository/rebuild.js';
-import { Reminders } from '../repository/reminders.js';
-import { Reports } from '../repository/reports.js';
+import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { MemberDataClient } from '../peers/sources.js';
+import { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
+import { DirectoryRecovery } from '../repository/directory-recovery.js';
+import { AccountErasureCoordinator } from '../repository/erasures.js';
+import { LogEntryForwarder } from '../repository/forwarding.js';
+import { RepositoryRebuilder } from '../repository/rebuild.js';
+import { MemberLogDeliveryReports } from '../repository/reports.js';
 import type { RepositoryOptions } from '../repository/repository.js';
 import { Repository } from '../repository/repository.js';
-import { standbyName } from '../standby/status.js';
-import type { CoreBase } from './base.js';
-import type { AccessServices, HomeServices, Hosts, Registers } from './member-services.js';
+import { formatStandbyName } from '../standby/status.js';
+import type { CoordinatorBase } from './base.js';
+import type { AccessServices, CoordinatorHosts, HomeServices, RegistryServices } from './member-services.js';
 
 /** How long to wait for the standby to confirm an eviction. The institution retries after a timeout. */
 const STANDBY_EVICTION_MS = 10_000;
 
-type MemberServices = Registers & HomeServices & AccessServices & Hosts;
-type Storage = ReturnType<typeof createStorage>;
+type MemberServices = RegistryServices & HomeServices & AccessServices & CoordinatorHosts;
+type Storage = ReturnType<typeof createRepositoryStorage>;
 
 /**
  * Creates the repository and entry forwarding. `later.sources` depends on the repository, so it must not be called
  * during construction.
  */
-export function createStorage(base: CoreBase, services: MemberServices, later: { sources(): MemberSources }) {
+export function createRepositoryStorage(
+  base: CoordinatorBase,
+  services: MemberServices,
+  later: { sources(): MemberDataClient },
+) {
   const { lifecycle, key, store, openBlobs, bucket, clock, random, log } = base;
   const { members, directory, registry, heads, terms, host, fastLane } = services;
-  const forwarding: Forwarding = new Forwarding({
+  const forwarding: LogEntryForwarder = new LogEntryForwarder({
     store,
     accounts: () => repository.accounts.accounts(),
     homeOf: async (account) => (await directory.byId(account))?.home,
@@ -73,14 +77,14 @@ export function createStorage(base: CoreBase, services: MemberServices, later: {
         openBlobs,
         bucket,
       },
-      repositoryOptions(base, () => terms.storeId),
+      getRepositoryOptions(base, () => terms.storeId),
     ),
   );
   return { forwarding, repository };
 }
 
-export function repositoryOptions(
-  { options, live, folder, storeFolder }: CoreBase,
+export function getRepositoryOptions(
+  { options, live, folder, storeFolder }: CoordinatorBase,
   storeId: () => string,
 ): RepositoryOptions {
   return live.follow(() => ({
@@ -94,7 +98,11 @@ export function repositoryOptions(
   }));
 }
 
-export function createUsage(base: CoreBase, { members, terms }: MemberServices, { repository }: Storage): Usage {
+export function createCoordinatorUsage(
+  base: CoordinatorBase,
+  { members, terms }: MemberServices,
+  { repository }: Storage,
+): Usage {
   const { options, lifecycle, folder, networkKey, store, lineage, clock, random, log } = base;
   return lifecycle.add(
     'usage tables',
@@ -107,7 +115,7 @@ export function createUsage(base: CoreBase, { members, terms }: MemberServices, 
         self: undefined,
         store: { ...lineage.uncounted, iterate: store.iterate },
         log: () => repository.accounts,
-        key: () => usageKey(networkKey.hex),
+        key: () => deriveUsagePseudonymKey(networkKey.hex),
         storeId: () => terms.storeId,
         erasures: () => base.tombstones.size + base.evicted.count,
         nameOf: (peer) => members.get(peer)?.credential.name,
@@ -118,15 +126,27 @@ export function createUsage(base: CoreBase, { members, terms }: MemberServices, 
 }
 
 /** Creates the services that rebuild the repository from the members' copies. */
-export function createRecovery(base: CoreBase, services: MemberServices, { forwarding, repository }: Storage) {
+export function createRepositoryRecovery(
+  base: CoordinatorBase,
+  services: MemberServices,
+  { forwarding, repository }: Storage,
+) {
   const { options, live, lifecycle, key, store, lineage, clock, log } = base;
   const { members, directory, registry, terms, host, fastLane } = services;
-  const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId, clock });
-  const sources = lifecycle.add('sources', new MemberSources({ host, fastLane, repository, clock, log }));
+  const reminders = new DirectoryRecovery({
+    directory,
+    terms,
+    members,
+    registry,
+    repository,
+    coordinator: key.peerId,
+    clock,
+  });
+  const sources = lifecycle.add('sources', new MemberDataClient({ host, fastLane, repository, clock, log }));
   lifecycle.add('forwarding', forwarding);
   const rebuild = lifecycle.add(
     'rebuild',
-    new Rebuild(
+    new RepositoryRebuilder(
       {
         store: {
           get: (...key) => store.get(...key),
@@ -153,10 +173,15 @@ export function createRecovery(base: CoreBase, services: MemberServices, { forwa
 }
 
 /** Creates the services that delete unneeded blobs and repair damaged ones. */
-export function createMaintenance(base: CoreBase, services: MemberServices, { repository }: Storage, rebuild: Rebuild) {
+export function createRepositoryMaintenance(
+  base: CoordinatorBase,
+  services: MemberServices,
+  { repository }: Storage,
+  rebuild: RepositoryRebuilder,
+) {
   const { options, live, clock } = base;
   const { authority, counters, members, registry, terms } = services;
-  const reports = new Reports({
+  const reports = new MemberLogDeliveryReports({
     registry,
     storeId: () => terms.storeId,
     doubts: {
@@ -166,11 +191,11 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
     },
   });
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));
-  const judges = new DeletionJudges(
-    { accounts: () => repository.accounts, reports, clock: new CautiousClock(clock) },
+  const judges = new RepositoryDeletionChecker(
+    { accounts: () => repository.accounts, reports, clock: new JumpResistantClock(clock) },
     grace,
   );
-  const maintenance = createBlobCare(base, repository, judges, {
+  const maintenance = createDeletionAndScrub(base, repository, judges, {
     heal: (blob, signal) => rebuild.bring(blob, signal),
     isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
     isBusy: () => rebuild.isBusy,
@@ -179,15 +204,15 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
 }
 
 /** Creates the blob deletion and scrub services, which also run on a standby. */
-export function createBlobCare(
-  { options, live, lifecycle, lineage, clock, log }: CoreBase,
+export function createDeletionAndScrub(
+  { options, live, lifecycle, lineage, clock, log }: CoordinatorBase,
   repository: Repository,
-  judges: Judges,
-  repair: Pick<ScrubDeps, 'heal' | 'isElsewhere' | 'isBusy'>,
+  judges: BlobDeletionPolicy,
+  repair: Pick<BlobScrubberDeps, 'heal' | 'isElsewhere' | 'isBusy'>,
 ) {
   const deletion = lifecycle.add(
     'deletion',
-    new Deletion(
+    new BlobGarbageCollector(
       {
         blobs: { list: () => repository.blobs.list(), remove: (...which) => repository.blobs.remove(...which) },
         judges,
@@ -200,7 +225,7 @@ export function createBlobCare(
 
   const scrub = lifecycle.add(
     'scrub',
-    new Scrub(
+    new BlobScrubber(
       {
         get blobs() {
           return repository.blobs;
@@ -217,15 +242,15 @@ export function createBlobCare(
 }
 
 /** Creates the services that erase accounts, both on the coordinator and throughout the network. */
-export function createErasures(
-  base: CoreBase,
+export function createCoordinatorErasure(
+  base: CoordinatorBase,
   { directory, members, registry, demands, authority }: MemberServices,
-  { repository, reports, usage }: { repository: Repository; reports: Reports; usage: Usage },
-): Erasures {
+  { repository, reports, usage }: { repository: Repository; reports: MemberLogDeliveryReports; usage: Usage },
+): AccountErasureCoordinator {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
   const log = () => repository.accounts;
   const files = new ErasedFiles({ store, log });
-  const erasures = new Erasures({
+  const erasures = new AccountErasureCoordinator({
     store,
     tombstones,
     files,
@@ -236,18 +261,18 @@ export function createErasures(
     reports,
     clock,
     signer: key,
-    untouched: () => untouchedCopiesOf(folder),
+    untouched: () => getUnerasedBackupInfo(folder),
     onProgress: () => eraser.wake(),
     requireAuthority: () => authority.require(),
     standby: () => {
       const { partner } = base.seat;
       return partner?.peerId === undefined
         ? undefined
-        : { peerId: partner.peerId, name: `the ${standbyName(partner)}` };
+        : { peerId: partner.peerId, name: `the ${formatStandbyName(partner)}` };
     },
   });
-  const holder: ErasureHolder = {
-    personalKeys: [NAMESPACES.emails, NAMESPACES.usernames],
+  const holder: ErasureHooks = {
+    personalKeys: [COORDINATOR_STORE_NAMESPACES.emails, COORDINATOR_STORE_NAMESPACES.usernames],
     forget: async (account) => {
       await demands.erase(account);
       return directory.erase(account);
@@ -255,21 +280,21 @@ export function createErasures(
     unsharedFiles: (account, after) => erasures.unsharedFiles(account, after),
     isNeeded: async (blob) => (await log().needs.of(blob)).neededBy.size > 0,
   };
-  const eraser: Eraser = lifecycle.add(
+  const eraser: AccountEraser = lifecycle.add(
     'eraser',
-    new Eraser({ tombstones, files, store, log, blobs: () => repository.blobs, usage, holder, clock, logger }),
+    new AccountEraser({ tombstones, files, store, log, blobs: () => repository.blobs, usage, holder, clock, logger }),
   );
   return erasures;
 }
 
 /** Creates the service that erases the repository's copies of accounts that have become local-only. */
-export function createEviction(
-  { lifecycle, blobRules, evicted, store, seat, feeds }: CoreBase,
+export function createRepositoryEviction(
+  { lifecycle, blobRules, evicted, store, seat, feeds }: CoordinatorBase,
   { repository }: Storage,
   usage: Usage,
-): Eviction {
+): LocalOnlyDataEvictor {
   const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
   const isErasedAtStandby = async () =>
     seat.partner?.machine === undefined || feeds.repository.isConfirmedWithin(STANDBY_EVICTION_MS);
-  return lifecycle.add('eviction', new Eviction({ ...deps, isErasedAtStandby }));
+  return lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby }));
 }

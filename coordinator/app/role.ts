@@ -1,28 +1,28 @@
 /** Builds the services for this machine's current role: the active coordinator's core and adapters, or a standby. */
 
-import { declareBackups } from '../../protocol/ops/monitor/backups.js';
+import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
 import { Monitor } from '../../protocol/ops/monitor/monitor.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
 import type { OpenEventLoop } from '../../protocol/runtime/event-loop.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
-import type { Seat } from '../directory/seat.js';
+import type { CoordinatorMachine } from '../directory/seat.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { COORDINATOR_OPTIONS } from '../options.js';
 import type { Repository } from '../repository/repository.js';
 import { StandbyFeeds } from '../standby/feed.js';
-import { storeForRole } from '../standby/role-store.js';
+import { createRoleScopedStore } from '../standby/role-store.js';
 import type { RunningRole } from '../standby/roles.js';
-import type { CoordinatorDoors, CreateDoor } from './adapters.js';
-import { createDoors } from './adapters.js';
-import type { CoreDeps } from './base.js';
+import type { CoordinatorAdapters, CreateCoordinatorHttpServer } from './adapters.js';
+import { createCoordinatorAdapters } from './adapters.js';
+import type { CoordinatorCoreDeps } from './base.js';
 import type { CoordinatorCore } from './core.js';
-import { createCore } from './core.js';
-import { declareCoordinator, declareStandby } from './metrics.js';
+import { createCoordinatorCore } from './core.js';
+import { declareCoordinatorMetrics, declareStandbyMetrics } from './metrics.js';
 import { createStandbyRole } from './standby-role.js';
-import { standbyStatusOf } from './standby-services.js';
+import { getStandbyStatus } from './standby-services.js';
 import type { CoordinatorStatus } from './status.js';
-import { statusOf } from './status.js';
+import { getCoordinatorStatus } from './status.js';
 
 export interface CoordinatorAddresses {
   http: string;
@@ -39,27 +39,30 @@ export interface CoordinatorRole extends RunningRole {
   monitor: Monitor;
   repository: Repository;
   /** The active coordinator's core and adapters. Undefined on a standby. */
-  active: { core: CoordinatorCore; doors: CoordinatorDoors } | undefined;
+  active: { core: CoordinatorCore; doors: CoordinatorAdapters } | undefined;
   addresses(): CoordinatorAddresses;
   status(): CoordinatorStatus;
 }
 
-export interface RoleDeps extends Omit<CoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
-  seat: Seat;
+export interface CoordinatorRoleDeps extends Omit<CoordinatorCoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
+  seat: CoordinatorMachine;
   sources?: ConfigSources | undefined;
   eventLoop?: OpenEventLoop | undefined;
-  createDoor?: CreateDoor | undefined;
+  createDoor?: CreateCoordinatorHttpServer | undefined;
 }
 
 type RoleServices = Omit<CoordinatorRole, 'live' | 'monitor' | 'lifecycle'>;
-type ServiceDeps = RoleDeps & Omit<CoreDeps, 'onRenewed'>;
+type ServiceDeps = CoordinatorRoleDeps & Omit<CoordinatorCoreDeps, 'onRenewed'>;
 
-export async function createRole(options: CoordinatorOptions, deps: RoleDeps): Promise<CoordinatorRole> {
+export async function createCoordinatorRole(
+  options: CoordinatorOptions,
+  deps: CoordinatorRoleDeps,
+): Promise<CoordinatorRole> {
   const { folder, storeFolder, eventLoop, clock, log } = deps;
   const isStandby = !deps.seat.isActive;
   const lifecycle = new Lifecycle({ log });
   const feeds = new StandbyFeeds(deps);
-  const opened = storeForRole(deps.opened, storeFolder, (ops) => feeds.record(ops));
+  const opened = createRoleScopedStore(deps.opened, storeFolder, (ops) => feeds.record(ops));
   lifecycle.add('use of the store', { stop: () => opened.close() });
   const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
   const monitor = lifecycle.add(
@@ -67,7 +70,7 @@ export async function createRole(options: CoordinatorOptions, deps: RoleDeps): P
     await Monitor.create({ program: 'coordinator', isStandby, clock, log, eventLoop }, options),
   );
   lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
-  if (monitor.metrics) declareBackups(monitor.metrics, folder.path);
+  if (monitor.metrics) registerBackupMetrics(monitor.metrics, folder.path);
   const parts = await (isStandby ? createStandbyServices : createActiveServices)(
     options,
     { ...deps, live, lifecycle, feeds, opened },
@@ -90,17 +93,20 @@ async function createActiveServices(
   monitor: Monitor,
 ): Promise<RoleServices> {
   const { lifecycle, createDoor } = deps;
-  const core = await createCore(options, { ...deps, onRenewed: (): void => doors.registrations.welcomeAgain() });
+  const core = await createCoordinatorCore(options, {
+    ...deps,
+    onRenewed: (): void => doors.registrations.welcomeAgain(),
+  });
   if (monitor.metrics) {
-    lifecycle.add('metrics', declareCoordinator(monitor.metrics, core));
-    declareStandby(monitor.metrics, () => standbyStatusOf(core));
+    lifecycle.add('metrics', declareCoordinatorMetrics(monitor.metrics, core));
+    declareStandbyMetrics(monitor.metrics, () => getStandbyStatus(core));
   }
-  const doors = createDoors({ core, lifecycle, createDoor, monitor, reports: core.usage });
+  const doors = createCoordinatorAdapters({ core, lifecycle, createDoor, monitor, reports: core.usage });
   return {
     active: { core, doors },
     standbyStatus: undefined,
     repository: core.repository,
-    status: () => statusOf(core, doors, 'operator'),
+    status: () => getCoordinatorStatus(core, doors, 'operator'),
     addresses: () => ({
       http: doors.http.address ?? '',
       networkUrl: doors.networkUrl(),

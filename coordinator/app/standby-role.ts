@@ -4,43 +4,43 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FastLane } from '../../protocol/blobs/fast-lane.js';
+import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import { erasureCalls } from '../../protocol/calls/erasure.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
-import { askMayDelete } from '../../protocol/deletion/ask.js';
-import type { Judges } from '../../protocol/deletion/deletion.js';
-import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
+import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
-import type { ErasureHolder } from '../../protocol/erasure/eraser.js';
-import { Eraser, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
-import { backupStatus } from '../../protocol/ops/backup/record.js';
-import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
+import type { ErasureHooks } from '../../protocol/erasure/eraser.js';
+import { AccountEraser, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
+import { readBackupStatus } from '../../protocol/ops/backup/record.js';
+import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
 import { MONITOR_PATHS, type Monitor } from '../../protocol/ops/monitor/monitor.js';
-import { MonitorPort } from '../../protocol/ops/monitor/monitor-port.js';
+import { MonitorHttpServer } from '../../protocol/ops/monitor/monitor-port.js';
 import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
-import { Eviction } from '../../protocol/placement/eviction.js';
+import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { webListenError } from '../../protocol/runtime/p2p/listen.js';
+import { toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { onlyGate } from '../../protocol/trust/gater.js';
-import { rosterAddresses } from '../../protocol/trust/roster.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
+import { createSinglePeerGate } from '../../protocol/trust/gater.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import { parseAccount } from '../directory/account-rows.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorOptions } from '../options.js';
-import { MemberSources } from '../peers/sources.js';
+import { MemberDataClient } from '../peers/sources.js';
 import type { RepositoryDeps } from '../repository/repository.js';
 import { Repository } from '../repository/repository.js';
-import { DirectoryCopy } from '../standby/directory-copy.js';
-import { PARTNER_SILENT_MS } from '../standby/feed.js';
-import { Follower } from '../standby/follower.js';
-import { RepositoryCopy } from '../standby/repository-copy.js';
+import { StandbyDirectoryReplica } from '../standby/directory-copy.js';
+import { STANDBY_CONTACT_TIMEOUT_MS } from '../standby/feed.js';
+import { StandbyReplicator } from '../standby/follower.js';
+import { StandbyRepositoryReplica } from '../standby/repository-copy.js';
 import type { StandbyStatus } from '../standby/status.js';
-import type { CoreBase, CoreDeps } from './base.js';
-import { openBase } from './base.js';
-import { declareStandby } from './metrics.js';
-import { createBlobCare, repositoryOptions } from './repository-services.js';
+import type { CoordinatorBase, CoordinatorCoreDeps } from './base.js';
+import { openCoordinatorBase } from './base.js';
+import { declareStandbyMetrics } from './metrics.js';
+import { createDeletionAndScrub, getRepositoryOptions } from './repository-services.js';
 import type { CoordinatorStatus } from './status.js';
 
 export interface StandbyRole {
@@ -55,45 +55,45 @@ const NO_USAGE = { refresh: async () => {} };
 
 export async function createStandbyRole(
   options: CoordinatorOptions,
-  deps: CoreDeps,
+  deps: CoordinatorCoreDeps,
   monitor: Monitor,
   servesHttp: boolean,
 ): Promise<StandbyRole> {
-  const base = await openBase(options, deps);
+  const base = await openCoordinatorBase(options, deps);
   const { lifecycle, folder, key, seat, clock, random, log } = base;
   await rm(join(folder.path, USAGE_FOLDER), { recursive: true, force: true });
   const host = await base.createHost(
-    { key: await seat.key(), gate: onlyGate(key.peerId), log, clock },
+    { key: await seat.key(), gate: createSinglePeerGate(key.peerId), log, clock },
     {
       listen: options['network.listen'],
-      announce: rosterAddresses(options['network.announce']),
+      announce: stripPeerIdsFromAddresses(options['network.announce']),
       fastLane: options['network.fastLane'],
       gossip: false,
       dht: false,
     },
   );
-  const fastLane = new FastLane({ host, clock, random, log });
+  const fastLane = new FastTransferChannel({ host, clock, random, log });
   const repository = createRepository(base, host, fastLane);
-  const sources = lifecycle.add('sources', new MemberSources({ host, fastLane, repository, clock, log }));
+  const sources = lifecycle.add('sources', new MemberDataClient({ host, fastLane, repository, clock, log }));
   const { eviction, deletion, scrub } = createCleaners(base, host, repository, sources);
   lifecycle.add('network', host);
-  const directory = new DirectoryCopy({ ...base, host });
+  const directory = new StandbyDirectoryReplica({ ...base, host });
   const follower = lifecycle.add(
     'follower',
-    new Follower({
+    new StandbyReplicator({
       ...base,
       host,
       directory,
-      repository: new RepositoryCopy({ ...base, host, fastLane, repository, sources, eviction }),
+      repository: new StandbyRepositoryReplica({ ...base, host, fastLane, repository, sources, eviction }),
       lobby: () => predictLobbyAddresses(options, host.addresses()),
-      untouched: () => untouchedCopiesOf(folder),
+      untouched: () => getUnerasedBackupInfo(folder),
     }),
   );
   const standbyStatus = () => getOwnStatus(base, directory, follower);
   if (monitor.metrics) {
     const disk = { folders: { data: folder.path }, blobs: () => repository.blobs, scrub, deletion };
-    lifecycle.add('metrics', declareDisk(monitor.metrics, disk));
-    declareStandby(monitor.metrics, standbyStatus);
+    lifecycle.add('metrics', registerDiskMetrics(monitor.metrics, disk));
+    declareStandbyMetrics(monitor.metrics, standbyStatus);
   }
   const port = servesHttp ? lifecycle.add('http', createStandbyServer(monitor, options.listen)) : undefined;
   const networkUrl = () => options.publicUrl?.replace(/\/$/, '') ?? port?.url ?? `http://${options.listen}`;
@@ -113,7 +113,7 @@ export async function createStandbyRole(
       rebuild: null,
       scrub: scrub.status(),
       deletion: deletion.status(),
-      ...backupStatus(folder.path),
+      ...readBackupStatus(folder.path),
       notice: null,
       problems: [],
       standby: standbyStatus(),
@@ -121,7 +121,7 @@ export async function createStandbyRole(
   };
 }
 
-function createRepository(base: CoreBase, host: Host, fastLane: FastLane): Repository {
+function createRepository(base: CoordinatorBase, host: Host, fastLane: FastTransferChannel): Repository {
   const { lifecycle, folder, key, store, tombstones, evicted } = base;
   const deps: RepositoryDeps = {
     ...base,
@@ -134,7 +134,7 @@ function createRepository(base: CoreBase, host: Host, fastLane: FastLane): Repos
     directory: {
       homeOf: () => undefined,
       holds: () => false,
-      byId: async (account) => parseAccount(await store.get(NAMESPACES.accounts, account)),
+      byId: async (account) => parseAccount(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account)),
     },
     isErased: (account) => tombstones.has(account) || evicted.has(account),
   };
@@ -142,42 +142,42 @@ function createRepository(base: CoreBase, host: Host, fastLane: FastLane): Repos
     'repository',
     new Repository(
       deps,
-      repositoryOptions(base, () => folder.info.storeId),
+      getRepositoryOptions(base, () => folder.info.storeId),
     ),
   );
 }
 
-function createCleaners(base: CoreBase, host: Host, repository: Repository, sources: MemberSources) {
+function createCleaners(base: CoordinatorBase, host: Host, repository: Repository, sources: MemberDataClient) {
   const { options, live, lifecycle, store, tombstones, blobRules, evicted, clock, log: logger } = base;
   const coordinator = base.key.peerId;
   const held = { store, usage: NO_USAGE, log: () => repository.accounts, blobs: () => repository.blobs };
   const isNeeded = async (blob: string) => (await repository.accounts.needs.of(blob)).neededBy.size > 0;
-  const holder: ErasureHolder = {
-    personalKeys: [NAMESPACES.emails, NAMESPACES.usernames],
+  const holder: ErasureHooks = {
+    personalKeys: [COORDINATOR_STORE_NAMESPACES.emails, COORDINATOR_STORE_NAMESPACES.usernames],
     // Directory replication deletes the rows. Wait for that, because the store must be compacted afterwards.
     forget: async (account) => {
-      if (await store.get(NAMESPACES.accounts, account))
+      if (await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account))
         throw new Error('the account has not been removed from the directory yet');
     },
     unsharedFiles: async (account, after, signal) => {
       // A former coordinator's log may reference files that are unknown to the active repository.
       for await (const blobs of after === undefined ? files.pages(account) : []) {
-        await call(host, coordinator, erasureCalls.addFiles, { account, blobs }, signal);
+        await callPeer(host, coordinator, erasureCalls.addFiles, { account, blobs }, signal);
       }
-      return (await call(host, coordinator, erasureCalls.files, { account, after }, signal)).blobs;
+      return (await callPeer(host, coordinator, erasureCalls.files, { account, after }, signal)).blobs;
     },
     isNeeded,
   };
   const files = new ErasedFiles(held);
-  lifecycle.add('eraser', new Eraser({ ...held, tombstones, files, holder, clock, logger }));
+  lifecycle.add('eraser', new AccountEraser({ ...held, tombstones, files, holder, clock, logger }));
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS, busySince: undefined }));
-  const judges: Judges = {
-    judge: (blobs, signal) => askMayDelete({ host, coordinator }, blobs, grace, signal),
+  const judges: BlobDeletionPolicy = {
+    judge: (blobs, signal) => queryDeletableBlobs({ host, coordinator }, blobs, grace, signal),
     mayGo: async ({ blob }) => !(await isNeeded(blob)),
   };
   return {
-    eviction: lifecycle.add('eviction', new Eviction({ ...held, blobRules, evicted })),
-    ...createBlobCare(base, repository, judges, {
+    eviction: lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...held, blobRules, evicted })),
+    ...createDeletionAndScrub(base, repository, judges, {
       heal: (blob, signal) => sources.fetch(blob, [coordinator], signal),
       isElsewhere: async (blob, signal) => (await sources.held(coordinator, [blob], signal)).has(blob),
       isBusy: () => false,
@@ -199,7 +199,7 @@ function predictLobbyAddresses(options: CoordinatorOptions, hostAddresses: reado
  * Creates an HTTP server that answers health checks, so that a load balancer finds the active machine, and rejects all
  * other requests.
  */
-function createStandbyServer(monitor: Monitor, listen: string): MonitorPort {
+function createStandbyServer(monitor: Monitor, listen: string): MonitorHttpServer {
   const headers = {
     'content-type': 'application/json; charset=utf-8',
     'retry-after': '5',
@@ -210,23 +210,23 @@ function createStandbyServer(monitor: Monitor, listen: string): MonitorPort {
     headers,
     body: JSON.stringify({ err_msg: describeError(standbyErrors('passive')), err_code: 503000 }),
   };
-  return new MonitorPort(
+  return new MonitorHttpServer(
     async (path, request) => (MONITOR_PATHS.includes(path) ? monitor.answer(path, request) : rejection),
     listen,
-    webListenError,
+    toHttpListenError,
   );
 }
 
 function getOwnStatus(
-  { seat, election, clock }: CoreBase,
-  { heard, caughtUpAtMs }: DirectoryCopy,
-  { problem }: Follower,
+  { seat, election, clock }: CoordinatorBase,
+  { heard, caughtUpAtMs }: StandbyDirectoryReplica,
+  { problem }: StandbyReplicator,
 ): StandbyStatus {
   const now = clock.monotonic();
-  const isConnected = heard !== undefined && now - heard.atMs < PARTNER_SILENT_MS;
+  const isConnected = heard !== undefined && now - heard.atMs < STANDBY_CONTACT_TIMEOUT_MS;
   // The active coordinator sends changes immediately, so a replica that caught up recently has no lag.
   const sinceMs = Math.round(now - (caughtUpAtMs ?? now));
-  const lagMs = sinceMs < PARTNER_SILENT_MS ? 0 : sinceMs;
+  const lagMs = sinceMs < STANDBY_CONTACT_TIMEOUT_MS ? 0 : sinceMs;
   return {
     role: 'standby',
     term: seat.term,

@@ -1,19 +1,19 @@
 /** The active coordinator's services and status reporting for its standby. Part of the composition root. */
 import type { Cancel } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { SOLE_SEAT } from '../../protocol/trust/roster.js';
-import { allowsUpgrade, isUpgradedVersion } from '../../protocol/wire/versions.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { SINGLE_COORDINATOR_NUMBER } from '../../protocol/trust/coordinator-list.js';
+import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import type { RegistrationsDeps } from '../peers/registration.js';
-import { requireUpgraded } from '../standby/authority.js';
+import { requireUpgradedMembers } from '../standby/authority.js';
 import type { StandbyStatus } from '../standby/status.js';
-import { surveyRosters } from '../standby/survey.js';
+import { pollCoordinatorLists } from '../standby/survey.js';
 import type { CoordinatorCore } from './core.js';
 
 /**
  * Creates the service that feeds changes to the standby. It starts before the adapters, so that a promoted coordinator
  * collects the changes deposited with members before it serves requests.
  */
-export function standbyPreparation(core: CoordinatorCore): Part {
+export function createStandbySyncService(core: CoordinatorCore): LifecycleService {
   const { seat, feeds, repository, store, members, counters, authority, secondMachine } = core;
   const releases: Cancel[] = [];
   const noteNumbers = () => {
@@ -31,7 +31,7 @@ export function standbyPreparation(core: CoordinatorCore): Part {
       noteNumbers();
       if (seat.partner === undefined || seat.isTermAccepted) return;
       const voters = authority.voters().map(({ record }) => record);
-      await surveyRosters(core, voters, undefined, (...member) => secondMachine.collect(...member));
+      await pollCoordinatorLists(core, voters, undefined, (...member) => secondMachine.collect(...member));
     },
     async stop() {
       for (const release of releases.splice(0)) release();
@@ -40,7 +40,7 @@ export function standbyPreparation(core: CoordinatorCore): Part {
 }
 
 /** Creates the registration hooks that compare coordinator terms and collect the changes deposited with the member. */
-export function rosterKeeping({
+export function createCoordinatorListHooks({
   seat,
   terms,
   host,
@@ -53,14 +53,14 @@ export function rosterKeeping({
       if (token !== undefined) await seat.hear(token);
       seat.requireActive();
       if (witness !== undefined) await terms.hear(witness, name, roster);
-      const mayHoldDeposits = !seat.isSole || (roster !== undefined && roster.active !== SOLE_SEAT);
-      if (mayHoldDeposits && isUpgradedVersion(version)) await secondMachine.collect(host, peer, signal);
+      const mayHoldDeposits = !seat.isSole || (roster !== undefined && roster.active !== SINGLE_COORDINATOR_NUMBER);
+      if (mayHoldDeposits && isAtLeastVersion030(version)) await secondMachine.collect(host, peer, signal);
     },
   };
 }
 
 /** Returns the standby's status as the active coordinator sees it, or null if the network has no standby. */
-export function standbyStatusOf({
+export function getStandbyStatus({
   seat,
   feeds,
   authority,
@@ -81,7 +81,7 @@ export function standbyStatusOf({
     repositoryLagMs: feeds.repository.lag?.ms ?? null,
     hasAuthority: authority.isHeld,
     etcd: election?.status() ?? null,
-    olderMembers: voters.filter((record) => !allowsUpgrade(record)).map(({ name }) => name),
+    olderMembers: voters.filter((record) => !isMemberReadyForVersion030(record)).map(({ name }) => name),
     withheldBy: [...new Set(voters.map(({ name }) => name))].filter(withholds),
     problem: null,
   };
@@ -93,7 +93,7 @@ export async function addStandby(
   institution: string,
 ): Promise<string> {
   counters.assertHeard();
-  requireUpgraded(authority.voters().map(({ record }) => record));
+  requireUpgradedMembers(authority.voters().map(({ record }) => record));
   // Persist the counters: a coordinator that has issued no number yet has none for the standby to copy.
   await store.commit([counters.sameTerm()]);
   await seat.addStandby(institution);

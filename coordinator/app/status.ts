@@ -2,18 +2,18 @@
 
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
-import { type BackupStatus, backupStatus } from '../../protocol/ops/backup/record.js';
+import { type BackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { PeerListing } from '../dashboard/pages.js';
-import { restoredText } from '../directory/terms.js';
+import { formatRestoreNotice } from '../directory/terms.js';
 import type { GeoStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
-import type { Audience } from '../peers/commands.js';
+import type { StatusAudience } from '../peers/commands.js';
 import type { RebuildStatus } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
-import { standbyStatusOf } from './standby-services.js';
+import { getStandbyStatus } from './standby-services.js';
 
 /** Maximum number of node problems listed in the status. */
 const PROBLEMS_MAX = 100;
@@ -43,12 +43,16 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
 }
 
 /** Status information that the adapters provide. */
-export interface DoorFacts {
+export interface AdapterStatusSource {
   networkUrl(): string;
-  problemOf(peer: string, audience: Audience): string | null;
+  problemOf(peer: string, audience: StatusAudience): string | null;
 }
 
-export function statusOf(core: CoordinatorCore, adapters: DoorFacts, audience: Audience): CoordinatorStatus {
+export function getCoordinatorStatus(
+  core: CoordinatorCore,
+  adapters: AdapterStatusSource,
+  audience: StatusAudience,
+): CoordinatorStatus {
   const { options, key, clock, registry, repository, rebuild, scrub, deletion } = core;
   const rows = registry.rows();
   return {
@@ -64,7 +68,7 @@ export function statusOf(core: CoordinatorCore, adapters: DoorFacts, audience: A
     scrub: scrub.status(),
     deletion: deletion.status(),
     ...(audience === 'operator'
-      ? { ...backupStatus(core.folder.path), standby: standbyStatusOf(core), geo: core.geoStatus() }
+      ? { ...readBackupStatus(core.folder.path), standby: getStandbyStatus(core), geo: core.geoStatus() }
       : {}),
     notice: getRestoreNotice(core),
     problems: rows
@@ -75,7 +79,12 @@ export function statusOf(core: CoordinatorCore, adapters: DoorFacts, audience: A
 }
 
 /** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
-export function peerListing(core: CoordinatorCore, adapters: DoorFacts, audience: Audience, all = false): PeerListing {
+export function buildPeerListing(
+  core: CoordinatorCore,
+  adapters: AdapterStatusSource,
+  audience: StatusAudience,
+  all = false,
+): PeerListing {
   const { options, clock, repository, rebuild, deletion } = core;
   return {
     network: options.networkName,
@@ -92,8 +101,8 @@ export function peerListing(core: CoordinatorCore, adapters: DoorFacts, audience
 
 function getPeerRows(
   { registry, directory, clock }: CoordinatorCore,
-  adapters: DoorFacts,
-  audience: Audience,
+  adapters: AdapterStatusSource,
+  audience: StatusAudience,
   all: boolean,
 ): Pick<PeerListing, 'peers' | 'leftBefore'> {
   const rows = registry.rows();
@@ -110,5 +119,5 @@ function getPeerRows(
 
 function getRestoreNotice({ terms }: CoordinatorCore): string | null {
   const restored = terms.notice();
-  return restored && restoredText(restored);
+  return restored && formatRestoreNotice(restored);
 }

@@ -2,31 +2,44 @@
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { faultSchema } from '../../protocol/calls/fault.js';
+import { injectedFaultSchema } from '../../protocol/calls/fault.js';
 import type { Reports } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { checkJsonText } from '../../protocol/runtime/input/json.js';
-import { Budget } from '../../protocol/runtime/input/limits.js';
+import { InputBudget } from '../../protocol/runtime/input/limits.js';
 import type { Invitations } from '../directory/invitations.js';
 import type { Registry } from '../members/registry.js';
-import type { DrainWatch } from '../watch/drain-watch.js';
+import type { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
 import type { EventLog } from '../watch/event-log.js';
 import type { GameDay } from '../watch/game-day.js';
 import type { LoadHistory } from '../watch/load-history.js';
-import { type OperatorSessions, SESSION_MS } from '../watch/operator-sessions.js';
-import type { ReceiptBook } from '../watch/receipt-book.js';
-import { EVENT_KINDS, type InvitationView, type NodeView, type RoutingView, type SignedIn } from '../watch/views.js';
-import type { Feed } from './feed.js';
-import { assertOwnPage, cookiesOf, given, PAGE_HEADERS, sessionCookie, sessionOf } from './guard.js';
+import { OPERATOR_SESSION_LIFETIME_MS, type OperatorSessions } from '../watch/operator-sessions.js';
+import type { DrainReceiptReader } from '../watch/receipt-book.js';
+import {
+  EVENT_KINDS,
+  type InvitationView,
+  type NodeView,
+  type OperatorSignInResponse,
+  type RoutingView,
+} from '../watch/views.js';
+import type { DashboardFeed } from './feed.js';
+import {
+  assertRequestFromDashboard,
+  DASHBOARD_SECURITY_HEADERS,
+  formatOperatorCookie,
+  getOperatorCookies,
+  parseDashboardInput,
+  requireOperatorSession,
+} from './guard.js';
 
-export interface ApiDeps {
+export interface DashboardApiDeps {
   sessions: OperatorSessions;
-  feed: Feed;
+  feed: DashboardFeed;
   events: EventLog;
   loads: LoadHistory;
-  drains: DrainWatch;
-  receipts: ReceiptBook;
+  drains: DrainProgressMonitor;
+  receipts: DrainReceiptReader;
   gameDay: GameDay;
   reports: Reports | undefined;
   registry: Pick<Registry, 'find'>;
@@ -64,32 +77,32 @@ const eventQuery = z.object({
   text: line(200).optional(),
 });
 
-export function addApi(app: FastifyInstance, deps: ApiDeps): void {
+export function addDashboardApi(app: FastifyInstance, deps: DashboardApiDeps): void {
   const { sessions, events } = deps;
   const recordEvent = (text: string) => events.add({ kind: 'operator', tone: 'plain', text, nodes: [] });
   app.removeAllContentTypeParsers();
   const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.addContentTypeParser<string>('application/json', parsing, (request, body, done) => {
-    checkJsonText(body.trimStart(), new Budget('request', 'The JSON of the request'));
+    checkJsonText(body.trimStart(), new InputBudget('request', 'The JSON of the request'));
     parseJson(request, body, done);
   });
-  app.addHook('onRequest', async (request) => assertOwnPage(request));
+  app.addHook('onRequest', async (request) => assertRequestFromDashboard(request));
 
-  app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<SignedIn> => {
-    const { secret } = given(z.object({ secret: line(200) }), request.body);
-    const { cookie, key } = await sessions.signIn(secret, cookiesOf(request));
+  app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<OperatorSignInResponse> => {
+    const { secret } = parseDashboardInput(z.object({ secret: line(200) }), request.body);
+    const { cookie, key } = await sessions.signIn(secret, getOperatorCookies(request));
     recordEvent('An operator signed in');
-    reply.header('set-cookie', sessionCookie(cookie, SESSION_MS / 1000, deps.isSecure()));
+    reply.header('set-cookie', formatOperatorCookie(cookie, OPERATOR_SESSION_LIFETIME_MS / 1000, deps.isSecure()));
     return { key, isOwnOrigin: deps.isOwnOrigin };
   });
 
   app.register(async (signedIn) => {
-    signedIn.addHook('onRequest', async (request) => void sessionOf(request, sessions));
+    signedIn.addHook('onRequest', async (request) => void requireOperatorSession(request, sessions));
     signedIn.delete('/session', async (request, reply) => {
-      await sessions.end(cookiesOf(request).flatMap((cookie) => sessions.withCookie(cookie)));
+      await sessions.end(getOperatorCookies(request).flatMap((cookie) => sessions.withCookie(cookie)));
       recordEvent('An operator signed out');
-      reply.header('set-cookie', sessionCookie('', 0, deps.isSecure()));
+      reply.header('set-cookie', formatOperatorCookie('', 0, deps.isSecure()));
       return {};
     });
     addMonitoringRoutes(signedIn, deps);
@@ -99,14 +112,14 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   });
 }
 
-function addMonitoringRoutes(app: FastifyInstance, deps: ApiDeps): void {
+function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void {
   const { sessions, feed, events, registry, loads, drains, clock } = deps;
   app.get('/feed', { exposeHeadRoute: false }, (request, reply) => {
-    const session = sessionOf(request, sessions);
+    const session = requireOperatorSession(request, sessions);
     feed.assertRoom();
     reply.hijack();
     reply.raw.writeHead(200, {
-      ...PAGE_HEADERS,
+      ...DASHBOARD_SECURITY_HEADERS,
       'content-type': 'text/event-stream; charset=utf-8',
       // These headers stop proxies such as nginx from buffering or compressing the event stream.
       'cache-control': 'no-store, no-transform',
@@ -114,51 +127,61 @@ function addMonitoringRoutes(app: FastifyInstance, deps: ApiDeps): void {
     });
     feed.add(reply.raw, () => sessions.isValid(session));
   });
-  app.get('/events', async (request) => events.find(given(eventQuery, request.query)));
+  app.get('/events', async (request) => events.find(parseDashboardInput(eventQuery, request.query)));
   app.get('/nodes/:id', async (request): Promise<NodeView> => {
-    const { peerId } = registry.find(given(idParams, request.params).id).record;
-    const { span } = given(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
+    const { peerId } = registry.find(parseDashboardInput(idParams, request.params).id).record;
+    const { span } = parseDashboardInput(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
     return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId) };
   });
   // Uses POST so that the user's IP address does not appear in proxy access logs.
-  app.post('/routing', async (request) => deps.explain(given(z.object({ address: line(100) }), request.body).address));
+  app.post('/routing', async (request) =>
+    deps.explain(parseDashboardInput(z.object({ address: line(100) }), request.body).address),
+  );
 }
 
-function addMembership(app: FastifyInstance, deps: ApiDeps): void {
+function addMembership(app: FastifyInstance, deps: DashboardApiDeps): void {
   const { invitations, registry, receipts } = deps;
   app.get('/invitations', (): Promise<InvitationView[]> => invitations.list());
-  app.post('/invitations', async (request) => deps.invite(given(invitation, request.body)));
-  app.delete('/invitations/:id', async (request) => invitations.withdraw(given(idParams, request.params).id));
+  app.post('/invitations', async (request) => deps.invite(parseDashboardInput(invitation, request.body)));
+  app.delete('/invitations/:id', async (request) =>
+    invitations.withdraw(parseDashboardInput(idParams, request.params).id),
+  );
   app.post('/nodes/:id/revoke', async (request) => {
-    const { peerId, name } = registry.find(given(idParams, request.params).id).record;
-    const body = given(z.object({ name: line(200), reason: line(500) }), request.body);
+    const { peerId, name } = registry.find(parseDashboardInput(idParams, request.params).id).record;
+    const body = parseDashboardInput(z.object({ name: line(200), reason: line(500) }), request.body);
     if (body.name !== name.trim()) throw dashboardErrors('not-confirmed', { name });
     return deps.revoke(peerId, body.reason);
   });
   app.get('/receipts', () => receipts.list());
   app.get('/receipts/:number', async (request) => {
-    const { number } = given(z.object({ number: positiveInteger(Number.MAX_SAFE_INTEGER) }), request.params);
+    const { number } = parseDashboardInput(
+      z.object({ number: positiveInteger(Number.MAX_SAFE_INTEGER) }),
+      request.params,
+    );
     return { text: await receipts.text(number) };
   });
   app.post('/receipts/verify', async (request) =>
-    receipts.verify(given(z.object({ text: z.string() }), request.body).text),
+    receipts.verify(parseDashboardInput(z.object({ text: z.string() }), request.body).text),
   );
 }
 
-function addReports(app: FastifyInstance, { reports }: ApiDeps): void {
+function addReports(app: FastifyInstance, { reports }: DashboardApiDeps): void {
   app.get('/reports', async () => reports?.list() ?? []);
   app.get('/reports/:id', async (request) => {
-    const { id: name } = given(idParams, request.params);
-    const { days } = given(z.object({ days: positiveInteger(36_500).optional() }), request.query);
+    const { id: name } = parseDashboardInput(idParams, request.params);
+    const { days } = parseDashboardInput(z.object({ days: positiveInteger(36_500).optional() }), request.query);
     if (!reports?.list().some((report) => report.name === name)) throw dashboardErrors('no-such-report', { name });
     return reports.run(name, days ?? null);
   });
 }
 
-function addGameDay(app: FastifyInstance, { gameDay }: ApiDeps): void {
+function addGameDay(app: FastifyInstance, { gameDay }: DashboardApiDeps): void {
   app.get('/game-day', async () => ({ game: gameDay.view() }));
   app.post('/game-day', async (request) => {
-    const { node, fault } = given(z.object({ node: line(200), fault: faultSchema }), request.body);
+    const { node, fault } = parseDashboardInput(
+      z.object({ node: line(200), fault: injectedFaultSchema }),
+      request.body,
+    );
     await gameDay.begin(node, fault);
     return { game: gameDay.view() };
   });

@@ -5,20 +5,20 @@
  */
 import type { Writable } from 'node:stream';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { plainReason } from '../watch/chronicle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { dashboardErrors } from '../watch/errors.js';
-import type { NetworkSummary, NodeRow, Update, Way } from '../watch/views.js';
+import { humaniseDurationInText } from '../watch/event-recorder.js';
+import type { DashboardFeedUpdate, NetworkSummary, NodeRow, TrafficFlow } from '../watch/views.js';
 
-export const UPDATE_MS = 1000;
-export const PAGES_MAX = 64;
+export const FEED_UPDATE_INTERVAL_MS = 1000;
+export const FEED_CLIENTS_MAX = 64;
 /** A client that has not read its data for this many updates is disconnected. */
 export const STALLED_UPDATES_MAX = 20;
 const TRAFFIC_INTERVAL_MS = 5000;
 
-export interface FeedDeps {
+export interface DashboardFeedDeps {
   look: () => { nodes: readonly NodeRow[]; summary: NetworkSummary };
-  ways: () => Way[];
+  ways: () => TrafficFlow[];
   clock: Clock;
 }
 
@@ -29,15 +29,15 @@ interface FeedClient {
   missed: number;
 }
 
-export class Feed implements Part {
+export class DashboardFeed implements LifecycleService {
   private readonly pages = new Set<FeedClient>();
   private nodes = new Map<string, NodeRow>();
   private summary: NetworkSummary | undefined;
-  private ways: Way[] = [];
+  private ways: TrafficFlow[] = [];
   private waysAtMs = Number.NEGATIVE_INFINITY;
   private cancel: Cancel | undefined;
 
-  constructor(private readonly deps: FeedDeps) {}
+  constructor(private readonly deps: DashboardFeedDeps) {}
 
   async stop(): Promise<void> {
     for (const page of this.pages) this.drop(page);
@@ -48,7 +48,7 @@ export class Feed implements Part {
    * @throws `dashboard/too-many-pages`
    */
   assertRoom(): void {
-    if (this.pages.size >= PAGES_MAX) throw dashboardErrors('too-many-pages', { max: PAGES_MAX });
+    if (this.pages.size >= FEED_CLIENTS_MAX) throw dashboardErrors('too-many-pages', { max: FEED_CLIENTS_MAX });
   }
 
   /** Adds a client. `isAllowed` is checked before each update, so the client is dropped when its session ends. */
@@ -56,7 +56,7 @@ export class Feed implements Part {
     const page: FeedClient = { line, isAllowed, missed: 1 };
     this.pages.add(page);
     line.once('close', () => this.drop(page));
-    this.cancel ??= this.deps.clock.every(UPDATE_MS, () => this.update());
+    this.cancel ??= this.deps.clock.every(FEED_UPDATE_INTERVAL_MS, () => this.update());
     this.update();
   }
 
@@ -85,11 +85,11 @@ export class Feed implements Part {
     }
   }
 
-  private advance(): Update {
+  private advance(): DashboardFeedUpdate {
     const { clock } = this.deps;
     const { nodes, summary } = this.deps.look();
     const next = new Map(nodes.map((row) => [row.peerId, roundVolatileFields(row)]));
-    const update: Update = {
+    const update: DashboardFeedUpdate = {
       now: clock.now(),
       isWhole: false,
       nodes: [...next.values()].flatMap((row) => changedFields(this.nodes.get(row.peerId), row) ?? []),
@@ -123,13 +123,13 @@ function roundVolatileFields(row: NodeRow): NodeRow {
   const isHeard = row.presence === 'alive' || row.lastHeardMs === null;
   return {
     ...row,
-    reason: plainReason(row.reason),
+    reason: humaniseDurationInText(row.reason),
     lastHeardMs: isHeard ? null : Math.round((row.lastHeardMs ?? 0) / 1000) * 1000,
     freeBytes: Number(row.freeBytes.toPrecision(4)),
   };
 }
 
-function changedFields(before: NodeRow | undefined, row: NodeRow): Update['nodes'][number] | undefined {
+function changedFields(before: NodeRow | undefined, row: NodeRow): DashboardFeedUpdate['nodes'][number] | undefined {
   if (before === undefined) return row;
   let changed: Record<string, unknown> | undefined;
   for (const field of Object.keys(row) as (keyof NodeRow)[]) {
@@ -144,6 +144,6 @@ function isSame(a: unknown, b: unknown): boolean {
   return a === b || (typeof a === 'object' && JSON.stringify(a) === JSON.stringify(b));
 }
 
-function toEventFrame(update: Update): string {
+function toEventFrame(update: DashboardFeedUpdate): string {
   return `data: ${JSON.stringify(update)}\n\n`;
 }

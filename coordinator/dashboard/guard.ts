@@ -1,18 +1,18 @@
-/** Protects the operator dashboard from unauthorised access, including by pages of the same origin (docs/TRUST.md). */
+/** Protects the operator dashboard from unauthorised access, including by pages of the same origin (docs/design/trust.md). */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { type ErrorKind, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { dashboardErrors } from '../watch/errors.js';
 import type { OperatorSessions } from '../watch/operator-sessions.js';
 
-export const PAGE_PATH = '/operator';
+export const DASHBOARD_PATH = '/operator';
 /** Name of the operator's session cookie. The gateway never forwards cookies that begin with `galaxy_network`. */
 export const OPERATOR_COOKIE = 'galaxy_network_operator';
-export const KEY_HEADER = 'x-operator-key';
+export const OPERATOR_KEY_HEADER = 'x-operator-key';
 
-export const PAGE_HEADERS = {
+export const DASHBOARD_SECURITY_HEADERS = {
   'content-security-policy': [
     "default-src 'none'",
     ...['script', 'style', 'img', 'connect'].map((kind) => `${kind}-src 'self'`),
@@ -39,9 +39,9 @@ const STATUS: Partial<Record<ErrorKind, number>> = {
   internal: 500,
 };
 
-export function sessionCookie(value: string, maxAgeSeconds: number, isSecure: boolean): string {
+export function formatOperatorCookie(value: string, maxAgeSeconds: number, isSecure: boolean): string {
   const secure = isSecure ? '; Secure' : '';
-  return `${OPERATOR_COOKIE}=${value}; Path=${PAGE_PATH}/api; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}${secure}`;
+  return `${OPERATOR_COOKIE}=${value}; Path=${DASHBOARD_PATH}/api; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}${secure}`;
 }
 
 /**
@@ -49,14 +49,14 @@ export function sessionCookie(value: string, maxAgeSeconds: number, isSecure: bo
  * preflights are never granted.
  * @throws `dashboard/other-site`, `dashboard/signed-out`
  */
-export function assertOwnPage({ headers }: FastifyRequest): void {
+export function assertRequestFromDashboard({ headers }: FastifyRequest): void {
   const site = headers['sec-fetch-site'] ?? 'same-origin';
   if (site !== 'same-origin') throw dashboardErrors('other-site');
-  if (headers[KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
+  if (headers[OPERATOR_KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
 }
 
 /** Returns all values of the operator cookie. There can be several if another page set a cookie of the same name. */
-export function cookiesOf({ headers }: FastifyRequest): string[] {
+export function getOperatorCookies({ headers }: FastifyRequest): string[] {
   const pairs = (headers.cookie ?? '').split(';').map((pair) => pair.trim().split('='));
   return pairs.flatMap(([name, value = '']) => (name === OPERATOR_COOKIE ? [value] : []));
 }
@@ -65,9 +65,9 @@ export function cookiesOf({ headers }: FastifyRequest): string[] {
  * Returns the request's operator session.
  * @throws `dashboard/signed-out`
  */
-export function sessionOf(request: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
-  for (const cookie of cookiesOf(request)) {
-    const session = sessions.find(cookie, String(request.headers[KEY_HEADER]));
+export function requireOperatorSession(request: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
+  for (const cookie of getOperatorCookies(request)) {
+    const session = sessions.find(cookie, String(request.headers[OPERATOR_KEY_HEADER]));
     if (session !== undefined) return session;
   }
   throw dashboardErrors('signed-out');
@@ -77,7 +77,7 @@ export function sessionOf(request: FastifyRequest, sessions: Pick<OperatorSessio
  * Rejects service workers at the root path, which could intercept the dashboard's requests. The proxy limits other
  * workers to their own folders.
  */
-export function refuseRootWorkers(app: FastifyInstance): void {
+export function rejectRootServiceWorkers(app: FastifyInstance): void {
   app.addHook('onRequest', async ({ headers, url }) => {
     if (headers['service-worker'] !== undefined && /^\/[^/?]*(\?|$)/.test(url)) throw dashboardErrors('service-worker');
   });
@@ -87,10 +87,10 @@ export function refuseRootWorkers(app: FastifyInstance): void {
  * Validates request input against a schema.
  * @throws `dashboard/bad-request`
  */
-export function given<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
-  const { data, problem } = check(schema, value);
+export function parseDashboardInput<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
+  const { data, problem } = validateWithSchema(schema, value);
   if (problem === undefined) return data;
-  throw dashboardErrors('bad-request', { reason: sentenceOf(problem) });
+  throw dashboardErrors('bad-request', { reason: formatSchemaProblem(problem) });
 }
 
 export function sendError(reply: FastifyReply, thrown: unknown, log: Logger): void {

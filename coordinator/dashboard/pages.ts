@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
-import { contentPolicy } from '../../protocol/runtime/http/content-policy.js';
+import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { PeerRow } from '../members/peer.js';
 import type { RebuildStatus } from '../repository/rebuild.js';
@@ -38,14 +38,14 @@ const FILES = {
 } as const;
 
 /** Content security policy: allows only the page's own script, style and data, and forbids framing. */
-const POLICY = contentPolicy({
+const POLICY = buildContentSecurityPolicy({
   'default-src': "'none'",
   'style-src': "'self'",
   'connect-src': "'self'",
   'frame-ancestors': "'none'",
 });
 
-export function dashboardPages(deps: {
+export function createPublicPageRoutes(deps: {
   listing: () => PeerListing;
   more?: (app: FastifyInstance) => void;
 }): (app: FastifyInstance) => void {

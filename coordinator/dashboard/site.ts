@@ -7,16 +7,16 @@ import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import { type DomainError, describeError } from '../../protocol/runtime/errors.js';
-import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
-import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
-import { keepRoom } from '../../protocol/runtime/http/web-connections.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
+import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
+import { enforceConnectionLimits } from '../../protocol/runtime/http/web-connections.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { KEEP_ALIVE_MS, splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { dashboardErrors } from '../watch/errors.js';
-import { type ApiDeps, addApi } from './api.js';
-import { PAGE_HEADERS, PAGE_PATH, sendError } from './guard.js';
+import { addDashboardApi, type DashboardApiDeps } from './api.js';
+import { DASHBOARD_PATH, DASHBOARD_SECURITY_HEADERS, sendError } from './guard.js';
 
 const TYPES: Record<string, string> = {
   '.html': 'text/html; charset=utf-8',
@@ -28,27 +28,27 @@ const ASSET = /^[\w-]{1,100}\.(js|css|svg)$/;
 const CONNECTION_LIMITS = { connectionsMax: 512, perClientMax: 32 };
 const REQUEST_MS = 30_000;
 
-export function addSite(app: FastifyInstance, deps: ApiDeps & { log: Logger }): void {
+export function addDashboardRoutes(app: FastifyInstance, deps: DashboardApiDeps & { log: Logger }): void {
   app.register(async (site) => {
-    site.addHook('onRequest', async (_request, reply) => void reply.headers(PAGE_HEADERS));
+    site.addHook('onRequest', async (_request, reply) => void reply.headers(DASHBOARD_SECURITY_HEADERS));
     site.setErrorHandler((error, _request, reply) => sendError(reply, error, deps.log));
-    site.get(PAGE_PATH, (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
-    site.get(`${PAGE_PATH}/`, (_request, reply) => sendFile(reply, 'index.html', dashboardErrors('not-built')));
-    site.get<{ Params: { name: string } }>(`${PAGE_PATH}/assets/:name`, async ({ params: { name } }, reply) => {
+    site.get(DASHBOARD_PATH, (_request, reply) => reply.redirect(`${DASHBOARD_PATH}/`));
+    site.get(`${DASHBOARD_PATH}/`, (_request, reply) => sendFile(reply, 'index.html', dashboardErrors('not-built')));
+    site.get<{ Params: { name: string } }>(`${DASHBOARD_PATH}/assets/:name`, async ({ params: { name } }, reply) => {
       if (!ASSET.test(name)) throw dashboardErrors('no-such-page');
       return sendFile(reply, join('assets', name), dashboardErrors('no-such-page'));
     });
-    site.register(async (api) => addApi(api, deps), { prefix: `${PAGE_PATH}/api` });
+    site.register(async (api) => addDashboardApi(api, deps), { prefix: `${DASHBOARD_PATH}/api` });
     // Catch-all route, so that no request under this path is proxied to a node.
-    site.all(`${PAGE_PATH}/*`, async () => {
+    site.all(`${DASHBOARD_PATH}/*`, async () => {
       throw dashboardErrors('no-such-page');
     });
   });
 }
 
 /** Adds routes that report that the dashboard is disabled or is served at another address. */
-export function addRefusal(app: FastifyInstance, why: 'off' | 'elsewhere'): void {
-  for (const path of [PAGE_PATH, `${PAGE_PATH}/*`]) {
+export function addDashboardUnavailableRoutes(app: FastifyInstance, why: 'off' | 'elsewhere'): void {
+  for (const path of [DASHBOARD_PATH, `${DASHBOARD_PATH}/*`]) {
     app.all(path, async () => {
       throw dashboardErrors(why);
     });
@@ -65,13 +65,13 @@ async function sendFile(reply: FastifyReply, name: string, missing: DomainError)
 }
 
 /** A separate HTTP server for the dashboard, which gives it an origin that no node or user content shares. */
-export class OwnListener implements Part {
+export class DashboardServer implements LifecycleService {
   private readonly app: FastifyInstance;
   /** The listening URL (http://HOST:PORT), set by `start`. */
   address: string | undefined;
 
   constructor(
-    deps: ApiDeps & { log: Logger },
+    deps: DashboardApiDeps & { log: Logger },
     private readonly options: { listen: string },
   ) {
     const { clock } = deps;
@@ -79,14 +79,14 @@ export class OwnListener implements Part {
       forceCloseConnections: true,
       keepAliveTimeout: KEEP_ALIVE_MS,
       requestTimeout: REQUEST_MS,
-      clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, clock),
+      clientErrorHandler: (error, socket) => rejectMalformedRequest(error, socket, clock),
     });
     // A reverse proxy counts as one client. It can use three quarters of the connections, which is enough for all
     // operators.
-    keepRoom(this.app.server, { clock, isProxy: () => false }, CONNECTION_LIMITS);
-    this.app.addHook('onSend', addDefaultPolicy);
-    this.app.get('/', (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
-    addSite(this.app, deps);
+    enforceConnectionLimits(this.app.server, { clock, isProxy: () => false }, CONNECTION_LIMITS);
+    this.app.addHook('onSend', addDefaultCspHeader);
+    this.app.get('/', (_request, reply) => reply.redirect(`${DASHBOARD_PATH}/`));
+    addDashboardRoutes(this.app, deps);
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Pure functions that merge two versions of an account written by the coordinator's two machines. */
 
 import { z } from 'zod';
-import { epochOf, termOf } from '../../protocol/trust/epoch.js';
+import { composeEpoch, getTermFromEpoch } from '../../protocol/trust/epoch.js';
 
 const FIELDS = ['email', 'username', 'passwordHash'] as const;
 type Field = (typeof FIELDS)[number];
@@ -10,16 +10,16 @@ type Field = (typeof FIELDS)[number];
  * Per-field revision numbers. A revision starts with the term, so a later coordinator's change wins regardless of
  * clocks.
  */
-export const accountRevisions = z.partialRecord(z.enum(FIELDS), z.number());
+export const accountRevisionsSchema = z.partialRecord(z.enum(FIELDS), z.number());
 
-type WithRevisions = Record<Field, string> & { revisions?: z.output<typeof accountRevisions> | undefined };
+type WithRevisions = Record<Field, string> & { revisions?: z.output<typeof accountRevisionsSchema> | undefined };
 
 /** Returns the account with a new revision number for each changed field. */
-export function revised<T extends WithRevisions>(before: T, after: T, term: number): T {
+export function bumpAccountRevisions<T extends WithRevisions>(before: T, after: T, term: number): T {
   const changed = FIELDS.filter((field) => before[field] !== after[field]);
   if (changed.length === 0) return after;
   const revisions = { ...before.revisions };
-  for (const field of changed) revisions[field] = Math.max(revisions[field] ?? 0, epochOf(term, 0)) + 1;
+  for (const field of changed) revisions[field] = Math.max(revisions[field] ?? 0, composeEpoch(term, 0)) + 1;
   return { ...after, revisions };
 }
 
@@ -27,7 +27,10 @@ export function revised<T extends WithRevisions>(before: T, after: T, term: numb
  * Merges two versions of an account: the higher epoch decides the home, and the higher revision each field. Revoked
  * sessions stay revoked.
  */
-export function mergedAccount<T extends WithRevisions & { epoch: number; sessionsAfter: number }>(own: T, other: T): T {
+export function mergeAccountVersions<T extends WithRevisions & { epoch: number; sessionsAfter: number }>(
+  own: T,
+  other: T,
+): T {
   const fields: Partial<WithRevisions> = { revisions: own.revisions };
   for (const field of FIELDS) {
     const revision = other.revisions?.[field] ?? 0;
@@ -39,18 +42,18 @@ export function mergedAccount<T extends WithRevisions & { epoch: number; session
   return { ...(other.epoch > own.epoch ? other : own), ...fields, sessionsAfter };
 }
 
-export const NAME_FIELDS = ['email', 'username'] as const;
-type NameField = (typeof NAME_FIELDS)[number];
+export const ACCOUNT_NAME_FIELDS = ['email', 'username'] as const;
+type NameField = (typeof ACCOUNT_NAME_FIELDS)[number];
 
 /**
  * Whether `claimant` claimed the name in a later term than `holder`. A coordinator knows every name acknowledged before
  * its term, so the earlier claim was never acknowledged.
  */
-export function isLaterClaim(claimant: WithRevisions, holder: WithRevisions, field: NameField): boolean {
+export function isLaterNameClaim(claimant: WithRevisions, holder: WithRevisions, field: NameField): boolean {
   const [later, earlier] = [claimant.revisions?.[field], holder.revisions?.[field]];
-  return later !== undefined && earlier !== undefined && termOf(later) > termOf(earlier);
+  return later !== undefined && earlier !== undefined && getTermFromEpoch(later) > getTermFromEpoch(earlier);
 }
 
-export function substituteName(account: string, field: NameField): string {
+export function getConflictPlaceholderName(account: string, field: NameField): string {
   return field === 'email' ? `${account}@name-conflict.invalid` : `user-${account}`;
 }

@@ -4,10 +4,10 @@ import { z } from 'zod';
 import type { StoreOp } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
-import { NAMESPACES } from '../namespaces.js';
-import { accountRevisions } from './account-merge.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { accountRevisionsSchema } from './account-merge.js';
 
-export const storedAccount = z.object({
+export const directoryAccountSchema = z.object({
   account: entityIdSchema,
   email: z.string(),
   username: z.string(),
@@ -30,25 +30,29 @@ export const storedAccount = z.object({
    */
   isFromLog: z.boolean().optional(),
   /** Per-field revisions for merging. Written only in a network that has or had a standby. */
-  revisions: accountRevisions.optional(),
+  revisions: accountRevisionsSchema.optional(),
 });
-export type Account = z.output<typeof storedAccount>;
+export type Account = z.output<typeof directoryAccountSchema>;
 
-export const storedKey = z.object({ account: entityIdSchema, revoked: z.boolean() });
+export const directoryApiKeySchema = z.object({ account: entityIdSchema, revoked: z.boolean() });
 
-export function accountOp(account: Account): StoreOp {
-  return { ns: NAMESPACES.accounts, key: account.account, value: JSON.stringify(account) };
+export function putAccountOp(account: Account): StoreOp {
+  return { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: account.account, value: JSON.stringify(account) };
 }
 
-export function leftOp({ home, account }: Account): StoreOp {
-  return { ns: NAMESPACES.homes, key: `${home}/${account}`, delete: true };
+export function deleteHomeIndexOp({ home, account }: Account): StoreOp {
+  return { ns: COORDINATOR_STORE_NAMESPACES.homes, key: `${home}/${account}`, delete: true };
 }
 
-export function homeOp(account: Account): StoreOp {
-  return { ns: NAMESPACES.homes, key: `${account.home}/${account.account}`, value: String(account.epoch) };
+export function putHomeIndexOp(account: Account): StoreOp {
+  return {
+    ns: COORDINATOR_STORE_NAMESPACES.homes,
+    key: `${account.home}/${account.account}`,
+    value: String(account.epoch),
+  };
 }
 
 export function parseAccount(bytes: Uint8Array | undefined): Account | undefined {
   const found = readJson<unknown>(bytes);
-  return found === undefined ? undefined : storedAccount.parse(found);
+  return found === undefined ? undefined : directoryAccountSchema.parse(found);
 }

@@ -7,11 +7,11 @@
  */
 import { z } from 'zod';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { SINGLE_COORDINATOR_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
-import { epochOf } from '../../protocol/trust/epoch.js';
-import { SOLE_SEAT } from '../../protocol/trust/roster.js';
+import { composeEpoch } from '../../protocol/trust/epoch.js';
 import { coordinatorErrors } from '../errors.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 const countersSchema = z.object({
   term: z.number().int().positive(),
@@ -27,14 +27,14 @@ const KEY = 'counters';
 /** How many numbers to skip after a restore, since more may have been issued than members have reported. */
 const SKIPPED = 1000;
 
-export interface Numbered {
+export interface AllocatedNumber {
   number: number;
   op: StoreOp;
 }
 
 /** Whether a store operation issues a number for a credential, lease, revocation, receipt or term. */
-export function givesNumber({ ns, key }: StoreOp): boolean {
-  return ns === NAMESPACES.meta && key === KEY;
+export function isCounterWrite({ ns, key }: StoreOp): boolean {
+  return ns === COORDINATOR_STORE_NAMESPACES.meta && key === KEY;
 }
 
 /**
@@ -46,19 +46,19 @@ const SEAT_MODULUS = 8;
  * Returns a machine's residue modulo `SEAT_MODULUS`. 0 is reserved for a single coordinator that replaces both
  * machines.
  */
-export function remainderOfSeat(seat: number): number {
-  return seat === SOLE_SEAT ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
+export function getMachineNumberResidue(seat: number): number {
+  return seat === SINGLE_COORDINATOR_NUMBER ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
 }
 
 /** Returns the lowest number above `last` that the given coordinator machine may issue. */
-export function nextOfSeat(last: number, seat: number): number {
-  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - remainderOfSeat(seat)) % SEAT_MODULUS);
+export function nextNumberForMachine(last: number, seat: number): number {
+  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - getMachineNumberResidue(seat)) % SEAT_MODULUS);
 }
 
 /**
  * Merges the active coordinator's counters into a standby's. The term, node number and receipt number never decrease.
  */
-export function mergedCounters(own: Uint8Array | undefined, other: string): string {
+export function mergeCounters(own: Uint8Array | undefined, other: string): string {
   const theirs = countersSchema.parse(JSON.parse(other));
   const ours = countersSchema.parse(readJson(own) ?? theirs);
   const highest = (kind: keyof Numbers) => Math.max(ours[kind], theirs[kind]);
@@ -70,7 +70,7 @@ export function mergedCounters(own: Uint8Array | undefined, other: string): stri
   });
 }
 
-export class Counters {
+export class CoordinatorCounters {
   private numbers: Numbers = { term: 1, epoch: 0, nodeNumber: 0, revocation: 0, receipt: 0 };
 
   private needsRecovery = false;
@@ -81,7 +81,7 @@ export class Counters {
   ) {}
 
   async start(): Promise<void> {
-    const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.meta, KEY));
+    const found = readJson<unknown>(await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY));
     if (found !== undefined) this.numbers = countersSchema.parse(found);
     else this.needsRecovery = this.options.isFromKey ?? false;
   }
@@ -105,11 +105,11 @@ export class Counters {
 
   /** Whether the coordinator has or had a standby. */
   get isSeated(): boolean {
-    return this.seat !== SOLE_SEAT;
+    return this.seat !== SINGLE_COORDINATOR_NUMBER;
   }
 
   get seat(): number {
-    return this.deps.seat?.number ?? SOLE_SEAT;
+    return this.deps.seat?.number ?? SINGLE_COORDINATOR_NUMBER;
   }
 
   /** The last epoch counter issued in this term. */
@@ -152,30 +152,30 @@ export class Counters {
     this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
   }
 
-  nextEpoch(): Numbered {
-    return this.next('epoch', (count, term) => epochOf(term, count));
+  nextEpoch(): AllocatedNumber {
+    return this.next('epoch', (count, term) => composeEpoch(term, count));
   }
 
   /**
    * Allocates the next node number.
    * @throws `coordinator/numbers-exhausted`
    */
-  nextNodeNumber(): Numbered {
+  nextNodeNumber(): AllocatedNumber {
     if (this.nextValue('nodeNumber') > NODE_NUMBER_MAX) {
       throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
   }
 
-  nextRevocation(): Numbered {
-    return this.next('revocation', (count, term) => epochOf(term, count));
+  nextRevocation(): AllocatedNumber {
+    return this.next('revocation', (count, term) => composeEpoch(term, count));
   }
 
-  nextReceipt(): Numbered {
+  nextReceipt(): AllocatedNumber {
     return this.next('receipt', (count) => count);
   }
 
-  private next(kind: Exclude<keyof Numbers, 'term'>, make: (count: number, term: number) => number): Numbered {
+  private next(kind: Exclude<keyof Numbers, 'term'>, make: (count: number, term: number) => number): AllocatedNumber {
     this.assertHeard();
     this.deps.seat?.requireActive();
     this.numbers = { ...this.numbers, [kind]: this.nextValue(kind) };
@@ -188,10 +188,10 @@ export class Counters {
    */
   private nextValue(kind: keyof Numbers): number {
     const isDivided = this.isSeated && (kind === 'nodeNumber' || kind === 'receipt');
-    return isDivided ? nextOfSeat(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
+    return isDivided ? nextNumberForMachine(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
   }
 
   private op(): StoreOp {
-    return { ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(this.numbers) };
+    return { ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(this.numbers) };
   }
 }

@@ -16,20 +16,32 @@ import { erasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { issueLease } from '../../protocol/trust/lease.js';
-import { NAMESPACES } from '../namespaces.js';
-import { isLaterClaim, mergedAccount, NAME_FIELDS, revised, substituteName } from './account-merge.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import {
+  ACCOUNT_NAME_FIELDS,
+  bumpAccountRevisions,
+  getConflictPlaceholderName,
+  isLaterNameClaim,
+  mergeAccountVersions,
+} from './account-merge.js';
 import type { Account } from './account-rows.js';
-import { accountOp, homeOp, leftOp, parseAccount, storedKey } from './account-rows.js';
-import type { Counters } from './counters.js';
+import {
+  deleteHomeIndexOp,
+  directoryApiKeySchema,
+  parseAccount,
+  putAccountOp,
+  putHomeIndexOp,
+} from './account-rows.js';
+import type { CoordinatorCounters } from './counters.js';
 
 export type { Account };
 
-export interface Claim {
+export interface DirectoryAccountClaim {
   account: string;
   email: string;
   username: string;
@@ -48,7 +60,7 @@ export interface DirectoryDeps {
   store: Store;
   clock: Clock;
   signer: Signer;
-  counters: Counters;
+  counters: CoordinatorCounters;
   /** Whether an account is erased. Erased accounts cannot be found, claimed or restored. */
   isErased?: ((account: string) => boolean) | undefined;
   /** Returns extra operations for the batch that gives an existing account a new lease. */
@@ -59,7 +71,7 @@ const UNCERTAIN_MAX = 1000;
 const RENEW_CONCURRENCY = 64;
 
 export class Directory {
-  private readonly locks = new Turns();
+  private readonly locks = new KeyedMutex();
   /** Account → home node. Held in memory because access checks read it synchronously. */
   private readonly home = new Map<string, string>();
   private readonly counts = new Map<string, number>();
@@ -70,7 +82,7 @@ export class Directory {
   constructor(private readonly deps: DirectoryDeps) {}
 
   async start(): Promise<void> {
-    for await (const [key] of this.deps.store.iterate(NAMESPACES.homes)) {
+    for await (const [key] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.homes)) {
       const [home, account] = key.split('/') as [string, string];
       this.setHome(account, home);
     }
@@ -81,18 +93,25 @@ export class Directory {
    * response may have been lost.
    * @throws `directory/email-taken`, `directory/username-taken`, `directory/account-exists`
    */
-  async claim(claim: Claim, home: string): Promise<Account> {
+  async claim(claim: DirectoryAccountClaim, home: string): Promise<Account> {
     if (isInstitutionLog(claim.account)) throw directoryErrors('account-exists', { account: claim.account });
-    const names = [`email/${fold(claim.email)}`, `username/${fold(claim.username)}`, `account/${claim.account}`];
+    const names = [
+      `email/${normaliseLoginName(claim.email)}`,
+      `username/${normaliseLoginName(claim.username)}`,
+      `account/${claim.account}`,
+    ];
     return this.locks.take(names, async () => {
       const before = await this.byId(claim.account);
       if (before !== undefined) {
-        const same = fold(before.email) === fold(claim.email) && fold(before.username) === fold(claim.username);
+        const same =
+          normaliseLoginName(before.email) === normaliseLoginName(claim.email) &&
+          normaliseLoginName(before.username) === normaliseLoginName(claim.username);
         if (same && before.home === home) return before;
         throw directoryErrors('account-exists', { account: claim.account });
       }
-      if (await this.isTaken(NAMESPACES.emails, claim.email)) throw directoryErrors('email-taken');
-      if (await this.isTaken(NAMESPACES.usernames, claim.username)) throw directoryErrors('username-taken');
+      if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.emails, claim.email)) throw directoryErrors('email-taken');
+      if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.usernames, claim.username))
+        throw directoryErrors('username-taken');
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const account: Account = {
         ...claim,
@@ -105,10 +124,10 @@ export class Directory {
       };
       await this.write(account, [
         op,
-        accountOp(account),
-        { ns: NAMESPACES.emails, key: fold(claim.email), value: claim.account },
-        { ns: NAMESPACES.usernames, key: fold(claim.username), value: claim.account },
-        homeOp(account),
+        putAccountOp(account),
+        { ns: COORDINATOR_STORE_NAMESPACES.emails, key: normaliseLoginName(claim.email), value: claim.account },
+        { ns: COORDINATOR_STORE_NAMESPACES.usernames, key: normaliseLoginName(claim.username), value: claim.account },
+        putHomeIndexOp(account),
       ]);
       this.setHome(claim.account, home);
       return account;
@@ -122,9 +141,10 @@ export class Directory {
 
   /** Finds an account by e-mail address or public name, ignoring case. */
   async find(login: string): Promise<Account | undefined> {
-    const key = fold(login);
+    const key = normaliseLoginName(login);
     const id =
-      (await this.deps.store.get(NAMESPACES.emails, key)) ?? (await this.deps.store.get(NAMESPACES.usernames, key));
+      (await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.emails, key)) ??
+      (await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.usernames, key));
     return id === undefined ? undefined : this.byId(text(id));
   }
 
@@ -146,7 +166,7 @@ export class Directory {
       if (before?.revoked && !key.revoked) throw directoryErrors('key-revoked');
       if (before?.revoked === key.revoked) return;
       const value = JSON.stringify({ account: key.account, revoked: key.revoked });
-      await this.deps.store.commit([{ ns: NAMESPACES.keys, key: key.hash, value }]);
+      await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.keys, key: key.hash, value }]);
     });
   }
 
@@ -160,15 +180,15 @@ export class Directory {
     { endSessions = false } = {},
   ): Promise<Account> {
     const names = [`account/${id}`];
-    if (change.email !== undefined) names.push(`email/${fold(change.email)}`);
-    if (change.username !== undefined) names.push(`username/${fold(change.username)}`);
+    if (change.email !== undefined) names.push(`email/${normaliseLoginName(change.email)}`);
+    if (change.username !== undefined) names.push(`username/${normaliseLoginName(change.username)}`);
     return this.locks.take(names, async () => {
       const before = await this.requireAccount(id);
       const after = this.revised(before, { ...before, ...defined(change), isFromLog: undefined });
       if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
         after.sessionsAfter = Math.max(this.deps.clock.now(), before.sessionsAfter + 1);
       }
-      await this.write(after, [accountOp(after), ...(await this.renameOps(before, after))]);
+      await this.write(after, [putAccountOp(after), ...(await this.renameOps(before, after))]);
       return after;
     });
   }
@@ -180,14 +200,14 @@ export class Directory {
   private async renameOps(before: Account | undefined, after: Account): Promise<StoreOp[]> {
     const ops: StoreOp[] = [];
     for (const [ns, was, is, taken] of [
-      [NAMESPACES.emails, before?.email, after.email, 'email-taken'],
-      [NAMESPACES.usernames, before?.username, after.username, 'username-taken'],
+      [COORDINATOR_STORE_NAMESPACES.emails, before?.email, after.email, 'email-taken'],
+      [COORDINATOR_STORE_NAMESPACES.usernames, before?.username, after.username, 'username-taken'],
     ] as const) {
-      if (was !== undefined && fold(was) === fold(is)) continue;
+      if (was !== undefined && normaliseLoginName(was) === normaliseLoginName(is)) continue;
       if (await this.isTaken(ns, is)) throw directoryErrors(taken);
       // Freeing the old name needs no lock: other claims see it as taken until this batch is on disk.
-      if (was !== undefined) ops.push({ ns, key: fold(was), delete: true });
-      ops.push({ ns, key: fold(is), value: after.account });
+      if (was !== undefined) ops.push({ ns, key: normaliseLoginName(was), delete: true });
+      ops.push({ ns, key: normaliseLoginName(is), value: after.account });
     }
     return ops;
   }
@@ -203,7 +223,7 @@ export class Directory {
       if (before.home !== from || from === to) return before;
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const after: Account = { ...before, home: to, epoch };
-      await this.write(after, [op, accountOp(after), leftOp(before), homeOp(after)], 'new lease');
+      await this.write(after, [op, putAccountOp(after), deleteHomeIndexOp(before), putHomeIndexOp(after)], 'new lease');
       this.notifyMoved(after);
       return after;
     });
@@ -215,7 +235,7 @@ export class Directory {
   async prefer(id: string, preferred: string): Promise<Account> {
     return this.locks.take(`account/${id}`, async () => {
       const before = await this.requireAccount(id);
-      if (preferredHome(before) === preferred) return before;
+      if (getPreferredHome(before) === preferred) return before;
       const after: Account = { ...before, preferred };
       if (before.home === preferred) {
         // The account is already on its preferred node, so no move will issue a new lease. Renew the lease now.
@@ -223,7 +243,7 @@ export class Directory {
         this.listeners.tell({ account: id, from: preferred, to: preferred, epoch: renewed.epoch });
         return renewed;
       }
-      await this.write(after, [accountOp(after)]);
+      await this.write(after, [putAccountOp(after)]);
       return after;
     });
   }
@@ -235,31 +255,35 @@ export class Directory {
    */
   async restore(reported: Omit<Account, 'createdAt' | 'sessionsAfter'>): Promise<Account> {
     const { account: id, email, username, home, epoch } = reported;
-    return this.locks.take([`email/${fold(email)}`, `username/${fold(username)}`, `account/${id}`], async () => {
-      const before = await this.byId(id);
-      if (reported.isFromLog && before !== undefined && !before.isFromLog) return before;
-      // The higher epoch is newer. Two homes with the same epoch mean that it was issued twice, so issue a new one.
-      if (before !== undefined && before.epoch > epoch) return before;
-      if (before !== undefined && before.epoch === epoch && before.home !== home) return this.grantNewLease(before);
-      const isSame = before?.passwordHash === reported.passwordHash;
-      const now = this.deps.clock.now();
-      const after: Account = {
-        ...before,
-        ...reported,
-        isFromLog: reported.isFromLog,
-        createdAt: before?.createdAt ?? now,
-        sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
-      };
-      if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
-      const ops: StoreOp[] = [accountOp(this.revised(before, after)), ...(await this.renameOps(before, after))];
-      if (before !== undefined && before.home !== home) ops.push(leftOp(before));
-      await this.write(after, [...ops, homeOp(after)], 'new lease');
-      if (this.home.has(id)) this.notifyMoved(after);
-      else this.setHome(id, home);
-      // The home named in the log may also have been restored and not know the account, so notify it.
-      if (before === undefined && reported.isFromLog) this.listeners.tell({ account: id, from: home, to: home, epoch });
-      return after;
-    });
+    return this.locks.take(
+      [`email/${normaliseLoginName(email)}`, `username/${normaliseLoginName(username)}`, `account/${id}`],
+      async () => {
+        const before = await this.byId(id);
+        if (reported.isFromLog && before !== undefined && !before.isFromLog) return before;
+        // The higher epoch is newer. Two homes with the same epoch mean that it was issued twice, so issue a new one.
+        if (before !== undefined && before.epoch > epoch) return before;
+        if (before !== undefined && before.epoch === epoch && before.home !== home) return this.grantNewLease(before);
+        const isSame = before?.passwordHash === reported.passwordHash;
+        const now = this.deps.clock.now();
+        const after: Account = {
+          ...before,
+          ...reported,
+          isFromLog: reported.isFromLog,
+          createdAt: before?.createdAt ?? now,
+          sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
+        };
+        if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
+        const ops: StoreOp[] = [putAccountOp(this.revised(before, after)), ...(await this.renameOps(before, after))];
+        if (before !== undefined && before.home !== home) ops.push(deleteHomeIndexOp(before));
+        await this.write(after, [...ops, putHomeIndexOp(after)], 'new lease');
+        if (this.home.has(id)) this.notifyMoved(after);
+        else this.setHome(id, home);
+        // The home named in the log may also have been restored and not know the account, so notify it.
+        if (before === undefined && reported.isFromLog)
+          this.listeners.tell({ account: id, from: home, to: home, epoch });
+        return after;
+      },
+    );
   }
 
   /**
@@ -270,30 +294,37 @@ export class Directory {
     const { account: id } = other;
     if (this.deps.isErased?.(id)) return;
     const holderOf = async (field: 'email' | 'username', names: Account) => {
-      const holder = await this.deps.store.get(NAMESPACES[`${field}s`], fold(names[field]));
+      const holder = await this.deps.store.get(
+        COORDINATOR_STORE_NAMESPACES[`${field}s`],
+        normaliseLoginName(names[field]),
+      );
       return holder && text(holder);
     };
     const locked = new Set([id]);
-    for (const field of NAME_FIELDS) locked.add((await holderOf(field, other)) ?? id);
+    for (const field of ACCOUNT_NAME_FIELDS) locked.add((await holderOf(field, other)) ?? id);
     await this.locks.take(
-      [`email/${fold(other.email)}`, `username/${fold(other.username)}`, ...[...locked].map((one) => `account/${one}`)],
+      [
+        `email/${normaliseLoginName(other.email)}`,
+        `username/${normaliseLoginName(other.username)}`,
+        ...[...locked].map((one) => `account/${one}`),
+      ],
       async () => {
         const before = await this.byId(id);
-        const after = before === undefined ? { ...other } : mergedAccount(before, other);
-        for (const field of NAME_FIELDS) {
+        const after = before === undefined ? { ...other } : mergeAccountVersions(before, other);
+        for (const field of ACCOUNT_NAME_FIELDS) {
           const holderId = await holderOf(field, after);
           if (holderId === undefined || holderId === id) continue;
           const holder = locked.has(holderId) ? await this.byId(holderId) : undefined;
-          if (holder !== undefined && isLaterClaim(after, holder, field)) {
-            const renamed = { ...holder, [field]: substituteName(holderId, field) };
-            await this.write(renamed, [accountOp(renamed), ...(await this.renameOps(holder, renamed))]);
-          } else after[field] = before?.[field] ?? substituteName(id, field);
+          if (holder !== undefined && isLaterNameClaim(after, holder, field)) {
+            const renamed = { ...holder, [field]: getConflictPlaceholderName(holderId, field) };
+            await this.write(renamed, [putAccountOp(renamed), ...(await this.renameOps(holder, renamed))]);
+          } else after[field] = before?.[field] ?? getConflictPlaceholderName(id, field);
         }
         if (JSON.stringify(after) === JSON.stringify(before)) return;
-        const left = before !== undefined && before.home !== after.home ? [leftOp(before)] : [];
+        const left = before !== undefined && before.home !== after.home ? [deleteHomeIndexOp(before)] : [];
         await this.write(
           after,
-          [accountOp(after), ...(await this.renameOps(before, after)), ...left, homeOp(after)],
+          [putAccountOp(after), ...(await this.renameOps(before, after)), ...left, putHomeIndexOp(after)],
           'new lease',
         );
         if (before !== undefined) return this.notifyMoved(after);
@@ -306,7 +337,7 @@ export class Directory {
 
   private revised(before: Account | undefined, after: Account): Account {
     const { isSeated, term } = this.deps.counters;
-    return isSeated && before !== undefined ? revised(before, after, term) : after;
+    return isSeated && before !== undefined ? bumpAccountRevisions(before, after, term) : after;
   }
 
   /** Records a move reported by the account's former home, which a directory restored from a backup has lost. */
@@ -315,7 +346,7 @@ export class Directory {
       const before = await this.byId(id);
       if (before?.home !== from || before.epoch >= to.epoch || to.home === from) return;
       const after: Account = { ...before, ...to };
-      await this.write(after, [accountOp(after), leftOp(before), homeOp(after)], 'new lease');
+      await this.write(after, [putAccountOp(after), deleteHomeIndexOp(before), putHomeIndexOp(after)], 'new lease');
       this.notifyMoved(after);
     });
   }
@@ -346,14 +377,14 @@ export class Directory {
   erase(id: string): Promise<void> {
     const { store } = this.deps;
     return this.locks.take(`account/${id}`, async () => {
-      await deleteRows(store, NAMESPACES.keys, {}, (_hash, value) => value.includes(`"${id}"`));
-      const account = parseAccount(await store.get(NAMESPACES.accounts, id));
+      await deleteRows(store, COORDINATOR_STORE_NAMESPACES.keys, {}, (_hash, value) => value.includes(`"${id}"`));
+      const account = parseAccount(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, id));
       if (account !== undefined) {
         await store.commit([
-          { ns: NAMESPACES.accounts, key: id, delete: true },
-          { ns: NAMESPACES.emails, key: fold(account.email), delete: true },
-          { ns: NAMESPACES.usernames, key: fold(account.username), delete: true },
-          leftOp(account),
+          { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: id, delete: true },
+          { ns: COORDINATOR_STORE_NAMESPACES.emails, key: normaliseLoginName(account.email), delete: true },
+          { ns: COORDINATOR_STORE_NAMESPACES.usernames, key: normaliseLoginName(account.username), delete: true },
+          deleteHomeIndexOp(account),
         ]);
       }
       const home = this.home.get(id);
@@ -367,7 +398,7 @@ export class Directory {
   private async grantNewLease(before: Account): Promise<Account> {
     const { number: epoch, op } = this.deps.counters.nextEpoch();
     const after: Account = { ...before, epoch };
-    await this.write(after, [op, accountOp(after), homeOp(after)], 'new lease');
+    await this.write(after, [op, putAccountOp(after), putHomeIndexOp(after)], 'new lease');
     return after;
   }
 
@@ -387,12 +418,13 @@ export class Directory {
   /** Iterates over the accounts whose home is `peer`, in id order, starting after the id `after`. */
   async *homedAt(peer: string, after = ''): AsyncIterable<string> {
     const range = { gt: `${peer}/${after}`, lt: `${peer}0` };
-    for await (const [key] of this.deps.store.iterate(NAMESPACES.homes, range)) yield key.slice(peer.length + 1);
+    for await (const [key] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.homes, range))
+      yield key.slice(peer.length + 1);
   }
 
   /** Iterates over all accounts in id order, starting after the id `after`. */
   async *accounts(after = ''): AsyncIterable<Account> {
-    for await (const [id, bytes] of this.deps.store.iterate(NAMESPACES.accounts, { gt: after })) {
+    for await (const [id, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.accounts, { gt: after })) {
       const account = this.deps.isErased?.(id) ? undefined : parseAccount(bytes);
       if (account !== undefined) yield account;
     }
@@ -404,7 +436,7 @@ export class Directory {
 
   /** Whether the node is the account's home under exactly this epoch. */
   holds(node: string, { account, epoch }: { account: string; epoch: number }): boolean {
-    const held = this.deps.store.getSync(NAMESPACES.homes, `${node}/${account}`);
+    const held = this.deps.store.getSync(COORDINATOR_STORE_NAMESPACES.homes, `${node}/${account}`);
     return held !== undefined && Number(text(held)) === epoch;
   }
 
@@ -440,7 +472,7 @@ export class Directory {
    */
   private async resolveUncertain(id: string): Promise<void> {
     // Write barrier: once this commit succeeds, any earlier write that reached the disk is visible.
-    await this.deps.store.commit([{ ns: NAMESPACES.meta, key: 'sure', value: '' }]);
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: 'sure', value: '' }]);
     const account = await this.read(id);
     if (!this.uncertain.delete(id) || account === undefined) return;
     if (this.home.has(id)) this.notifyMoved(account);
@@ -456,7 +488,7 @@ export class Directory {
 
   private async read(account: string): Promise<Account | undefined> {
     if (this.deps.isErased?.(account)) return undefined;
-    return parseAccount(await this.row(NAMESPACES.accounts, account));
+    return parseAccount(await this.row(COORDINATOR_STORE_NAMESPACES.accounts, account));
   }
 
   /**
@@ -479,12 +511,12 @@ export class Directory {
   }
 
   private async isTaken(ns: string, name: string): Promise<boolean> {
-    return (await this.deps.store.get(ns, fold(name))) !== undefined;
+    return (await this.deps.store.get(ns, normaliseLoginName(name))) !== undefined;
   }
 
-  private async key(hash: string): Promise<z.output<typeof storedKey> | undefined> {
-    const found = readJson<unknown>(await this.row(NAMESPACES.keys, hash));
-    return found === undefined ? undefined : storedKey.parse(found);
+  private async key(hash: string): Promise<z.output<typeof directoryApiKeySchema> | undefined> {
+    const found = readJson<unknown>(await this.row(COORDINATOR_STORE_NAMESPACES.keys, hash));
+    return found === undefined ? undefined : directoryApiKeySchema.parse(found);
   }
 
   private setHome(account: string, home: string): void {
@@ -496,18 +528,18 @@ export class Directory {
 }
 
 /** Returns the account's preferred node, or else the node that created it, if that is known. */
-export function preferredHome({ preferred, origin }: Account): string | undefined {
+export function getPreferredHome({ preferred, origin }: Account): string | undefined {
   return preferred ?? origin;
 }
 
 /** Returns the preferred node if it is not the current home, so that the home can fail the account back later. */
-export function preferredElsewhere(account: Account): { preferred?: string } {
-  const preferred = preferredHome(account);
+export function getFailbackTarget(account: Account): { preferred?: string } {
+  const preferred = getPreferredHome(account);
   return preferred === undefined || preferred === account.home ? {} : { preferred };
 }
 
 /** Normalises a name for comparison: Unicode NFC, trimmed and lower-case. */
-export function fold(name: string): string {
+export function normaliseLoginName(name: string): string {
   return name.normalize('NFC').trim().toLowerCase();
 }
 

@@ -8,20 +8,20 @@
 import { z } from 'zod';
 import { joinErrors } from '../../protocol/calls/join-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
-import { CREDENTIAL_GRACE_MS, issueCredential, REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
+import { CREDENTIAL_GRACE_MS, issueCredential, REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { issueInvitation, secretHash } from '../../protocol/trust/invitation.js';
+import { hashInvitationSecret, issueInvitation } from '../../protocol/trust/invitation.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { coordinatorErrors } from '../errors.js';
 import type { LatLon } from '../members/location.js';
-import { NAMESPACES } from '../namespaces.js';
-import type { Counters } from './counters.js';
-import { fold } from './directory.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import type { CoordinatorCounters } from './counters.js';
+import { normaliseLoginName } from './directory.js';
 
 const invitationSchema = z.object({
   name: z.string(),
@@ -37,7 +37,7 @@ const PRUNE_EVERY_MS = 24 * 3600 * 1000;
 const INVITATIONS_MAX = 10_000;
 const PRUNE_BATCH_SIZE = 1000;
 
-export interface Redeemed {
+export interface RedeemedInvitation {
   credential: string;
   nodeNumber: number;
   name: string;
@@ -64,7 +64,7 @@ export interface InvitationsDeps {
   clock: Clock;
   random: Random;
   signer: Signer;
-  counters: Counters;
+  counters: CoordinatorCounters;
   members: Pick<MemberList, 'merge' | 'get' | 'revocationOf'>;
   /** Rejects if another coordinator may be active. */
   requireAuthority?(): Promise<void>;
@@ -72,8 +72,8 @@ export interface InvitationsDeps {
   memberOps: (peer: { peerId: string; name: string; nodeNumber: number }) => StoreOp[];
 }
 
-export class Invitations implements Part {
-  private readonly locks = new Turns();
+export class Invitations implements LifecycleService {
+  private readonly locks = new KeyedMutex();
   private readonly listeners = new Listeners<InvitationChange>();
   private cancel: Cancel | undefined;
 
@@ -108,8 +108,8 @@ export class Invitations implements Part {
     // An invitation created before the counters are recovered would be withdrawn when the first member registers.
     this.deps.counters.assertHeard();
     await this.deps.requireAuthority?.();
-    if (fold(invitation.name) === fold(REPOSITORY_DOMAIN)) {
-      throw coordinatorErrors('reserved-name', { name: REPOSITORY_DOMAIN });
+    if (normaliseLoginName(invitation.name) === normaliseLoginName(REPOSITORY_FAILURE_DOMAIN)) {
+      throw coordinatorErrors('reserved-name', { name: REPOSITORY_FAILURE_DOMAIN });
     }
     if ((await this.prune()) >= INVITATIONS_MAX) {
       throw coordinatorErrors('too-many-invitations', { max: INVITATIONS_MAX });
@@ -126,7 +126,9 @@ export class Invitations implements Part {
       location,
       expiresAt,
     });
-    await this.deps.store.commit([this.op(secretHash(secret), { name, location, createdAt: now, expiresAt })]);
+    await this.deps.store.commit([
+      this.op(hashInvitationSecret(secret), { name, location, createdAt: now, expiresAt }),
+    ]);
     this.listeners.tell({ name, what: 'made' });
     return { line, expiresAt };
   }
@@ -136,8 +138,8 @@ export class Invitations implements Part {
    * @throws `join/unknown-invitation`, `join/used-invitation`, `join/expired-invitation`, `join/already-member`,
    * `join/revoked`, `coordinator/numbers-exhausted`
    */
-  async redeem(secret: string, peerId: string): Promise<Redeemed> {
-    const key = secretHash(secret);
+  async redeem(secret: string, peerId: string): Promise<RedeemedInvitation> {
+    const key = hashInvitationSecret(secret);
     // Also lock the PeerId, so that presenting two invitations concurrently cannot yield two node numbers.
     return this.locks.take([key, peerId], async () => {
       const found = await this.read(key);
@@ -188,7 +190,7 @@ export class Invitations implements Part {
       const found = await this.read(known.key);
       if (found === undefined) throw coordinatorErrors('unknown-invitation', { id });
       if (found.used !== undefined) throw coordinatorErrors('invitation-used', { name: found.name });
-      await this.deps.store.commit([{ ns: NAMESPACES.invitations, key: known.key, delete: true }]);
+      await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.invitations, key: known.key, delete: true }]);
       this.listeners.tell({ name: found.name, what: 'withdrawn' });
       return known.open;
     });
@@ -204,7 +206,7 @@ export class Invitations implements Part {
       for (const key of keys) {
         const found = await this.read(key);
         if (found === undefined || found.used !== undefined) continue;
-        withdrawals.push({ ns: NAMESPACES.invitations, key, delete: true });
+        withdrawals.push({ ns: COORDINATOR_STORE_NAMESPACES.invitations, key, delete: true });
       }
       await write(withdrawals);
     });
@@ -221,7 +223,7 @@ export class Invitations implements Part {
 
   private async all(): Promise<{ key: string; open: OpenInvitation }[]> {
     const all: { key: string; open: OpenInvitation }[] = [];
-    for await (const [key, value] of this.deps.store.iterate(NAMESPACES.invitations)) {
+    for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
       const { name, createdAt, expiresAt, used } = invitationSchema.parse(readJson(value));
       const open = { id: key.slice(0, 8), name, createdAt, expiresAt, ...(used ? { usedBy: used.peerId } : {}) };
       all.push({ key, open });
@@ -235,10 +237,10 @@ export class Invitations implements Part {
       const before = this.deps.clock.now() - RETENTION_MS;
       let left = 0;
       let deletions: StoreOp[] = [];
-      for await (const [key, value] of this.deps.store.iterate(NAMESPACES.invitations)) {
+      for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
         const { used, expiresAt } = invitationSchema.parse(readJson(value));
         if ((used?.at ?? expiresAt) >= before) left += 1;
-        else deletions.push({ ns: NAMESPACES.invitations, key, delete: true });
+        else deletions.push({ ns: COORDINATOR_STORE_NAMESPACES.invitations, key, delete: true });
         if (deletions.length < PRUNE_BATCH_SIZE) continue;
         await this.deps.store.commit(deletions);
         deletions = [];
@@ -249,11 +251,11 @@ export class Invitations implements Part {
   }
 
   private async read(key: string): Promise<StoredInvitation | undefined> {
-    const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.invitations, key));
+    const found = readJson<unknown>(await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.invitations, key));
     return found === undefined ? undefined : invitationSchema.parse(found);
   }
 
   private op(key: string, value: StoredInvitation): StoreOp {
-    return { ns: NAMESPACES.invitations, key, value: JSON.stringify(value) };
+    return { ns: COORDINATOR_STORE_NAMESPACES.invitations, key, value: JSON.stringify(value) };
   }
 }

@@ -7,8 +7,8 @@ import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { StoreOp } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { coordinatorErrors } from '../errors.js';
-import { NAMESPACES } from '../namespaces.js';
-import { openSealed, sealFor } from './sealing.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { decryptForCoordinator, encryptForCoordinator } from './sealing.js';
 
 const KEY_BYTES = 32;
 const PURPOSE = 'seals the key of the network';
@@ -35,19 +35,19 @@ export class NetworkKey {
     const { known } = this;
     if (known === undefined) return undefined;
     if (this.copy?.of !== known)
-      this.copy = { of: known, sealed: sealFor(this.deps.signer, PURPOSE, Buffer.from(known, 'hex')) };
+      this.copy = { of: known, sealed: encryptForCoordinator(this.deps.signer, PURPOSE, Buffer.from(known, 'hex')) };
     return this.copy.sealed;
   }
 
   /** Recovers the key from the encrypted copy that a member holds. Does nothing if the key is already known. */
   recall(sealed: string | undefined): void {
-    const key = sealed === undefined ? undefined : openSealed(this.deps.signer, PURPOSE, sealed);
+    const key = sealed === undefined ? undefined : decryptForCoordinator(this.deps.signer, PURPOSE, sealed);
     if (key?.length === KEY_BYTES) this.known ??= key.toString('hex');
   }
 
   /** Returns the operations that save the key with a new term. Generates a new key if none could be recovered. */
   ops(): StoreOp[] {
     this.known ??= randomHex(this.deps.random, KEY_BYTES);
-    return [{ ns: NAMESPACES.meta, key: 'networkKey', value: this.known }];
+    return [{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: 'networkKey', value: this.known }];
   }
 }

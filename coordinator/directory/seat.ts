@@ -1,6 +1,6 @@
 /**
  * This machine's seat (its entry in the signed coordinator list), its role, and the newest list that it knows
- * (docs/decisions/081-standby.md).
+ * (docs/design/decisions/081-standby.md).
  * active → standby: when it sees a higher term, or starts from a backup
  * standby → active: only through `promote`
  * A coordinator that never had a standby is always active; a higher term means that it was restored (terms.ts).
@@ -14,21 +14,25 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type {
+  CoordinatorListContent,
+  CoordinatorListEntry,
+  SignedCoordinatorList,
+} from '../../protocol/trust/coordinator-list.js';
+import {
+  getStandbyCoordinatorEntry,
+  isNewerCoordinatorList,
+  issueCoordinatorList,
+  REMOVED_STANDBYS_LISTED_MAX,
+  SINGLE_COORDINATOR_NUMBER,
+  verifyCoordinatorList,
+} from '../../protocol/trust/coordinator-list.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
-import type { Roster, RosterContent, RosterSeat } from '../../protocol/trust/roster.js';
-import {
-  checkRoster,
-  isNewerRoster,
-  issueRoster,
-  REMOVED_SEATS_MAX,
-  SOLE_SEAT,
-  standbySeatOf,
-} from '../../protocol/trust/roster.js';
-import { NAMESPACES } from '../namespaces.js';
-import { nextOfSeat, remainderOfSeat } from './counters.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { getMachineNumberResidue, nextNumberForMachine } from './counters.js';
 
 const KEY = 'seat';
 
@@ -45,30 +49,36 @@ const storedSeat = z.object({
   roster: z.string().optional(),
 });
 type StoredSeat = z.output<typeof storedSeat>;
-export type SeatAddresses = Pick<RosterSeat, 'addresses' | 'lobby'>;
+export type CoordinatorMachineAddresses = Pick<CoordinatorListEntry, 'addresses' | 'lobby'>;
 
-export interface SeatDeps {
+export interface CoordinatorMachineDeps {
   store: Pick<Store, 'get' | 'commit'>;
   signer: Signer;
   clock: Clock;
   random: Random;
 }
 
-export class Seat {
-  roster: Roster | undefined;
-  private readonly mutex = new Limit(1);
+export class CoordinatorMachine {
+  roster: SignedCoordinatorList | undefined;
+  private readonly mutex = new Semaphore(1);
   private readonly listeners = new Listeners();
 
   private constructor(
-    private readonly deps: SeatDeps,
+    private readonly deps: CoordinatorMachineDeps,
     private state: StoredSeat,
   ) {
     this.roster = state.roster === undefined ? undefined : this.check(state.roster);
   }
 
-  static async open(deps: SeatDeps, { storeId, enrolment }: Pick<FolderInfo, 'storeId' | 'enrolment'>): Promise<Seat> {
-    const found = storedSeat.optional().parse(readJson(await deps.store.get(NAMESPACES.meta, KEY)));
-    const seat = new Seat(deps, found ?? { seat: SOLE_SEAT, isActive: true, hasCopy: true, storeId });
+  static async open(
+    deps: CoordinatorMachineDeps,
+    { storeId, enrolment }: Pick<FolderInfo, 'storeId' | 'enrolment'>,
+  ): Promise<CoordinatorMachine> {
+    const found = storedSeat.optional().parse(readJson(await deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+    const seat = new CoordinatorMachine(
+      deps,
+      found ?? { seat: SINGLE_COORDINATOR_NUMBER, isActive: true, hasCopy: true, storeId },
+    );
     if (found === undefined && enrolment !== undefined) {
       const roster = seat.check(enrolment);
       const machine = randomHex(deps.random, 16);
@@ -85,7 +95,7 @@ export class Seat {
   }
 
   get isSole(): boolean {
-    return this.number === SOLE_SEAT;
+    return this.number === SINGLE_COORDINATOR_NUMBER;
   }
 
   get isActive(): boolean {
@@ -109,14 +119,14 @@ export class Seat {
   }
 
   /** This machine's entry in the coordinator list. Undefined if the machine was removed or replaced. */
-  get own(): RosterSeat | undefined {
+  get own(): CoordinatorListEntry | undefined {
     return this.roster?.seats.find(
       ({ seat, machine = this.machine }) => seat === this.number && machine === this.machine,
     );
   }
 
   /** The entry of the other coordinator machine, if there is one. */
-  get partner(): RosterSeat | undefined {
+  get partner(): CoordinatorListEntry | undefined {
     return this.roster?.seats.find(({ seat }) => seat !== this.number);
   }
 
@@ -146,21 +156,21 @@ export class Seat {
 
   /**
    * Verifies and parses a signed coordinator list.
-   * @throws The errors of `checkRoster`.
+   * @throws The errors of `verifyCoordinatorList`.
    */
-  check(token: string): Roster {
+  check(token: string): SignedCoordinatorList {
     if (token === this.roster?.token) return this.roster;
-    return checkRoster(token, { network: this.roster?.network, coordinator: this.deps.signer.peerId });
+    return verifyCoordinatorList(token, { network: this.roster?.network, coordinator: this.deps.signer.peerId });
   }
 
   /**
    * Adopts a peer's coordinator list if it is newer, and steps down if its term is higher.
-   * @throws The errors of `checkRoster`.
+   * @throws The errors of `verifyCoordinatorList`.
    */
   hear(token: string): Promise<void> {
     return this.mutex.run(async () => {
       const received = this.check(token);
-      if (!isNewerRoster(received, this.roster)) return;
+      if (!isNewerCoordinatorList(received, this.roster)) return;
       // Without a standby, a newer list means that this coordinator was restored. Reissue it with the current
       // addresses.
       if (this.isSole) return received.term === this.term ? this.issue({ serial: received.serial }) : undefined;
@@ -169,15 +179,22 @@ export class Seat {
   }
 
   /** Signs a new coordinator list if the active coordinator's term or addresses have changed. */
-  publish(network: string, term: number, where?: SeatAddresses): Promise<void> {
+  publish(network: string, term: number, where?: CoordinatorMachineAddresses): Promise<void> {
     return this.mutex.run(async () => {
       if (!this.isActive) return;
       if (this.roster !== undefined) return this.update(this.number, where ?? {}, Math.max(term, this.term));
-      const seats = [{ seat: SOLE_SEAT, addresses: [], lobby: [], ...where }];
+      const seats = [{ seat: SINGLE_COORDINATOR_NUMBER, addresses: [], lobby: [], ...where }];
       const serial = Math.floor(this.deps.clock.now());
       await this.save(
         {},
-        issueRoster(this.deps.signer, { network, term, serial, active: SOLE_SEAT, lastSeat: 0, seats }),
+        issueCoordinatorList(this.deps.signer, {
+          network,
+          term,
+          serial,
+          active: SINGLE_COORDINATOR_NUMBER,
+          lastSeat: 0,
+          seats,
+        }),
       );
     });
   }
@@ -192,7 +209,7 @@ export class Seat {
       if (this.partner !== undefined) throw standbyErrors('exists');
       const active = this.isSole ? 1 : this.number;
       let seat = Math.max(active, this.current.lastSeat) + 1;
-      if (remainderOfSeat(seat) === remainderOfSeat(active)) seat += 1;
+      if (getMachineNumberResidue(seat) === getMachineNumberResidue(active)) seat += 1;
       const machine = this.state.machine ?? randomHex(this.deps.random, 16);
       const noAddresses = { addresses: [], lobby: [] };
       const seats = [
@@ -212,7 +229,7 @@ export class Seat {
       this.requireActive();
       const peerId = this.partner?.peerId;
       if (peerId === undefined) throw standbyErrors('none');
-      const removed = [...(this.current.removed ?? []), peerId].slice(-REMOVED_SEATS_MAX);
+      const removed = [...(this.current.removed ?? []), peerId].slice(-REMOVED_STANDBYS_LISTED_MAX);
       await this.issue({ removed, seats: this.current.seats.filter(({ seat }) => seat === this.number) });
     });
   }
@@ -221,7 +238,7 @@ export class Seat {
    * Records the standby's addresses. The first machine to connect becomes the standby.
    * @throws `standby/not-enrolled`
    */
-  attach(standby: SeatAddresses & { machine: string }): Promise<void> {
+  attach(standby: CoordinatorMachineAddresses & { machine: string }): Promise<void> {
     return this.mutex.run(async () => {
       this.requireActive();
       const { partner } = this;
@@ -233,7 +250,7 @@ export class Seat {
   /** Makes this machine active, in a new term above both `highestTerm` and the term of its coordinator list. */
   promote(highestTerm: number): Promise<void> {
     return this.mutex.run(() => {
-      const term = nextOfSeat(Math.max(highestTerm, this.term), this.number);
+      const term = nextNumberForMachine(Math.max(highestTerm, this.term), this.number);
       return this.issue({ term, active: this.number }, { isActive: true });
     });
   }
@@ -250,26 +267,26 @@ export class Seat {
     if (!this.isActive) throw standbyErrors('superseded', { term: this.term });
   }
 
-  private get current(): Roster {
+  private get current(): SignedCoordinatorList {
     if (this.roster === undefined) throw new Error('the coordinator has not started');
     return this.roster;
   }
 
-  private async update(seat: number, change: Partial<RosterSeat>, term: number): Promise<void> {
+  private async update(seat: number, change: Partial<CoordinatorListEntry>, term: number): Promise<void> {
     const seats = this.current.seats.map((one) => (one.seat === seat ? { ...one, ...change } : one));
     if (term !== this.term || JSON.stringify(seats) !== JSON.stringify(this.current.seats))
       await this.issue({ term, seats });
   }
 
-  private issue(change: Partial<RosterContent>, state: Partial<StoredSeat> = {}): Promise<void> {
+  private issue(change: Partial<CoordinatorListContent>, state: Partial<StoredSeat> = {}): Promise<void> {
     const next = { ...this.current, ...change };
     const serial = Math.max(next.serial + 1, Math.floor(this.deps.clock.now()));
-    return this.save(state, issueRoster(this.deps.signer, { ...next, serial }));
+    return this.save(state, issueCoordinatorList(this.deps.signer, { ...next, serial }));
   }
 
   private async save(change: Partial<StoredSeat>, roster = this.roster): Promise<void> {
     const state = { ...this.state, ...change, roster: roster?.token };
-    await this.deps.store.commit([{ ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(state) }]);
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(state) }]);
     this.state = state;
     this.roster = roster;
     this.listeners.tell();
@@ -280,11 +297,13 @@ export class Seat {
  * Returns the standby-related reasons that prevent a downgrade. Version 0.2.0 would always start as the active
  * coordinator.
  */
-export async function seatObstacles(store: Store): Promise<string[]> {
-  const found = storedSeat.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
+export async function findStandbyDowngradeBlockers(store: Store): Promise<string[]> {
+  const found = storedSeat.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
   if (found?.roster === undefined) return [];
   if (!found.isActive) return ['it is a standby, which the older version would run as a second coordinator'];
-  const coordinator = Buffer.from((await store.get(NAMESPACES.meta, 'peerId')) ?? []).toString('utf8');
-  const hasStandby = standbySeatOf(checkRoster(found.roster, { coordinator })) !== undefined;
+  const coordinator = Buffer.from((await store.get(COORDINATOR_STORE_NAMESPACES.meta, 'peerId')) ?? []).toString(
+    'utf8',
+  );
+  const hasStandby = getStandbyCoordinatorEntry(verifyCoordinatorList(found.roster, { coordinator })) !== undefined;
   return hasStandby ? ['it has a standby (start it, and run `galaxy-coordinator standby remove`)'] : [];
 }

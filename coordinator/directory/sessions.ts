@@ -12,9 +12,9 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { OpenedTokens } from '../../protocol/trust/opened-tokens.js';
 import { signToken } from '../../protocol/trust/signed.js';
 import { issueTicket } from '../../protocol/trust/ticket.js';
+import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { gatewayErrors } from '../errors.js';
 import type { Account, Directory } from './directory.js';
@@ -22,7 +22,7 @@ import { SpentTokens } from './spent.js';
 
 const HAND_OFF = 'hand-off';
 const NETWORK_SESSION = 'network-session';
-export const HAND_OFF_LIFE_MS = 60_000;
+export const HAND_OFF_TOKEN_LIFETIME_MS = 60_000;
 const DAY_MS = 24 * 3600 * 1000;
 
 const session = z.object({
@@ -43,8 +43,8 @@ export type Session = z.output<typeof session>;
 export class Sessions {
   /** Hand-off tokens that have already been used. */
   private readonly spent: SpentTokens;
-  private readonly handOffs = new OpenedTokens(HAND_OFF, session);
-  private readonly cookies = new OpenedTokens(NETWORK_SESSION, session);
+  private readonly handOffs = new VerifiedTokenCache(HAND_OFF, session);
+  private readonly cookies = new VerifiedTokenCache(NETWORK_SESSION, session);
 
   constructor(
     private readonly deps: {
@@ -68,7 +68,7 @@ export class Sessions {
    * `sessionsAfter`.
    */
   issueHandOff(account: string, byPassword?: boolean, cutoff?: number): string {
-    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword, cutoff);
+    return this.issue(HAND_OFF, account, HAND_OFF_TOKEN_LIFETIME_MS, byPassword, cutoff);
   }
 
   /**
@@ -127,7 +127,7 @@ export class Sessions {
     } satisfies Session);
   }
 
-  private open(token: string, kind: OpenedTokens<typeof session>): Session | undefined {
+  private open(token: string, kind: VerifiedTokenCache<typeof session>): Session | undefined {
     const { signer: self, clock } = this.deps;
     try {
       return kind.open(token, ({ payload, signer }) => signer === self.peerId && clock.now() < payload.expiresAt);

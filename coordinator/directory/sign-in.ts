@@ -5,12 +5,12 @@
 import { hash, parseOptions, verify } from '@node-rs/argon2';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { Guesses } from '../../protocol/runtime/waiting/guesses.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { LIMITS } from '../../protocol/wire/limits.js';
-import { type Account, type Directory, fold } from './directory.js';
+import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { type Account, type Directory, normaliseLoginName } from './directory.js';
 
-export interface SignInOptions {
+export interface SignInVerifierOptions {
   /** Maximum number of password hashes computed concurrently. */
   concurrent: number;
   waitingMax: number;
@@ -26,7 +26,7 @@ export interface SignInOptions {
   slowMs: number;
 }
 
-const DEFAULTS: SignInOptions = {
+const DEFAULTS: SignInVerifierOptions = {
   concurrent: 2,
   waitingMax: 256,
   failuresPerMinuteMax: 10,
@@ -41,28 +41,28 @@ const MEMORY_KIB_MAX = 256 * 1024;
 const ITERATIONS_MAX = 16;
 const PARALLELISM_MAX = 16;
 
-export class SignIn {
+export class SignInVerifier {
   private slowed = 0;
-  private readonly checks: Limit;
-  private readonly guesses: Guesses;
+  private readonly checks: Semaphore;
+  private readonly guesses: PasswordAttemptLimiter;
   private readonly failures = new Map<string, { sinceMs: number; count: number }>();
-  private readonly options: SignInOptions;
+  private readonly options: SignInVerifierOptions;
   private decoy: Promise<string> | undefined;
 
   constructor(
     private readonly deps: { directory: Pick<Directory, 'find'>; clock: Clock },
-    options: Partial<SignInOptions> = {},
+    options: Partial<SignInVerifierOptions> = {},
   ) {
     this.options = { ...DEFAULTS, ...options };
     const { concurrent, waitingMax } = this.options;
     const busy = () => directoryErrors('busy');
-    this.checks = new Limit(concurrent, { max: waitingMax, full: busy });
-    this.guesses = new Guesses(deps, {
+    this.checks = new Semaphore(concurrent, { max: waitingMax, full: busy });
+    this.guesses = new PasswordAttemptLimiter(deps, {
       // Concurrency is already limited by `checks` and `slowDown`.
       atOnceMax: Number.POSITIVE_INFINITY,
       waitingMax,
       waitingPerKeyMax: waitingMax / 2,
-      waitMs: LIMITS.directory.deadlineMs,
+      waitMs: PROTOCOL_LIMITS.directory.deadlineMs,
       busy,
       spent: busy,
     });
@@ -73,7 +73,7 @@ export class SignIn {
    * @throws `directory/wrong-password` (also for an unknown name), `directory/busy`
    */
   check(login: string, password: string, node: string): Promise<Account> {
-    const name = fold(login);
+    const name = normaliseLoginName(login);
     const nameAtNode = `${node} ${name}`;
     const left = () => this.options.failuresPerMinuteMax - this.countFailures(nameAtNode);
     return this.guesses.run([{ key: nameAtNode, left }], () =>
@@ -91,7 +91,7 @@ export class SignIn {
     // The decoy hash for unknown names uses the nodes' default cost parameters.
     this.decoy ??= hash('an unknown name', { memoryCost: 19_456, timeCost: 2, parallelism: 1 });
     const hashed = account?.passwordHash ?? (await this.decoy);
-    const isCorrect = isAcceptableHash(hashed) && (await this.checks.run(() => verify(hashed, password)));
+    const isCorrect = isAcceptablePasswordHash(hashed) && (await this.checks.run(() => verify(hashed, password)));
     if (account === undefined || !isCorrect) {
       this.recordFailure(name);
       this.recordFailure(there);
@@ -129,7 +129,7 @@ export class SignIn {
 /**
  * Whether a hash is Argon2id with acceptable cost parameters. Nodes supply the hashes, so the parameters are untrusted.
  */
-export function isAcceptableHash(hashed: string): boolean {
+export function isAcceptablePasswordHash(hashed: string): boolean {
   if (!hashed.startsWith('$argon2id$')) return false;
   try {
     const { memoryCost, timeCost, parallelism } = parseOptions(hashed);

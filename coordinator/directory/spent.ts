@@ -5,7 +5,7 @@
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
 import { gatewayErrors } from '../errors.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 /** Maximum number of unexpired used tokens. Each sign-in adds one for a minute, so reaching this indicates a fault. */
 const SPENT_MAX = 100_000;
@@ -24,7 +24,7 @@ export class SpentTokens {
   constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'> }) {}
 
   async start(): Promise<void> {
-    for await (const [id, value] of this.deps.store.iterate(NAMESPACES.spent)) {
+    for await (const [id, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.spent)) {
       this.add({ id, expiresAt: Number(Buffer.from(value).toString('utf8')) || 0 });
     }
     await this.deps.store.commit(this.removeExpired(this.byExpiry.length).map(deleteOp));
@@ -41,7 +41,7 @@ export class SpentTokens {
     // Add the token before the first await, so that only one of two concurrent uses passes the checks above.
     const expired = this.removeExpired(DELETE_BATCH_MAX);
     this.add(token);
-    const spent: StoreOp = { ns: NAMESPACES.spent, key: token.id, value: String(token.expiresAt) };
+    const spent: StoreOp = { ns: COORDINATOR_STORE_NAMESPACES.spent, key: token.id, value: String(token.expiresAt) };
     try {
       await this.deps.store.commit([...expired.map(deleteOp), spent]);
     } catch (error) {
@@ -75,5 +75,5 @@ export class SpentTokens {
 }
 
 function deleteOp({ id }: Token): StoreOp {
-  return { ns: NAMESPACES.spent, key: id, delete: true };
+  return { ns: COORDINATOR_STORE_NAMESPACES.spent, key: id, delete: true };
 }

@@ -18,20 +18,24 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { goesOnFrom, type Lineage } from '../../protocol/runtime/store/lineage.js';
+import { continuesFromStart, type DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { epochOf, termOf } from '../../protocol/trust/epoch.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
+import { SINGLE_COORDINATOR_NUMBER } from '../../protocol/trust/coordinator-list.js';
+import { composeEpoch, getTermFromEpoch } from '../../protocol/trust/epoch.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import type { Roster } from '../../protocol/trust/roster.js';
-import { SOLE_SEAT } from '../../protocol/trust/roster.js';
-import { checkWitness, issueWitness, type Witness } from '../../protocol/trust/witness.js';
-import { NAMESPACES } from '../namespaces.js';
-import type { Counters } from './counters.js';
-import { nextOfSeat } from './counters.js';
+import {
+  type CoordinatorProgressToken,
+  issueCoordinatorProgressToken,
+  verifyCoordinatorProgressToken,
+} from '../../protocol/trust/witness.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import type { CoordinatorCounters } from './counters.js';
+import { nextNumberForMachine } from './counters.js';
 import type { Invitations } from './invitations.js';
 import type { NetworkKey } from './network-key.js';
-import type { Seat } from './seat.js';
+import type { CoordinatorMachine } from './seat.js';
 
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
@@ -57,26 +61,26 @@ const stored = z.object({
   isTakeover: z.boolean().optional(),
 });
 /** Record of a restore or takeover: when it was detected, what revealed it, and how many invitations were withdrawn. */
-export type Restored = z.output<typeof stored>;
+export type CoordinatorRestoreRecord = z.output<typeof stored>;
 
 /** How long the restore notice is shown to operators. */
 const SHOWN_MS = 30 * 24 * 3600 * 1000;
 const TAKEOVER_SHOWN_MS = 24 * HOUR_MS;
 
-export interface TermsDeps {
+export interface CoordinatorTermsDeps {
   store: Store;
-  lineage: Pick<Lineage, 'announce' | 'starts' | 'now' | 'weightyMark'>;
-  counters: Counters;
+  lineage: Pick<DataFolderLineage, 'announce' | 'starts' | 'now' | 'weightyMark'>;
+  counters: CoordinatorCounters;
   invitations: Pick<Invitations, 'withdrawAll'>;
   networkKey?: NetworkKey;
-  seat?: Pick<Seat, 'term' | 'isActive' | 'publish'> | undefined;
+  seat?: Pick<CoordinatorMachine, 'term' | 'isActive' | 'publish'> | undefined;
   signer: Signer;
   clock: Clock;
   log: Logger;
 }
 
-export class Terms {
-  private restored: Restored | undefined;
+export class CoordinatorTerms {
+  private restored: CoordinatorRestoreRecord | undefined;
   private renewed = 0;
   /**
    * Whether a member has presented a coordinator list with a standby. New terms must then avoid those machines' terms.
@@ -86,17 +90,17 @@ export class Terms {
   private lastSent: { mark: number; atMs: number } | undefined;
   private last: { of: string; token: string } | undefined;
   /** Serialises term changes, so that concurrent reports from two members start only one term. */
-  private readonly mutex = new Limit(1);
+  private readonly mutex = new Semaphore(1);
 
   constructor(
-    private readonly deps: TermsDeps,
+    private readonly deps: CoordinatorTermsDeps,
     private readonly options: { network: string; storeId: string; isRestored?: boolean },
   ) {}
 
   async start(): Promise<void> {
     const { store, seat, counters } = this.deps;
-    this.restored = stored.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
-    this.renewed = z.number().parse(readJson(await store.get(NAMESPACES.meta, RENEWED)) ?? 0);
+    this.restored = stored.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
+    this.renewed = z.number().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, RENEWED)) ?? 0);
     const promotedTo = seat?.isActive ? seat.term : 0;
     if (promotedTo > this.term) await this.write('its promotion', () => counters.takeOver(promotedTo), true);
     if (this.options.isRestored) await this.beginAfterRestore();
@@ -106,10 +110,11 @@ export class Terms {
     const { store, counters } = this.deps;
     const { storeId } = this.options;
     // A coordinator recreated from its key begins its term only when it receives the first progress token.
-    if (counters.isUnheard || readJson(await store.get(NAMESPACES.meta, BEGUN_FOR)) === storeId) return;
+    if (counters.isUnheard || readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, BEGUN_FOR)) === storeId)
+      return;
     await this.begin(Math.max(this.term + 1, this.termByClock), counters.nodeNumber, 'its data folder');
     // A crash before this write begins one more term, which is harmless.
-    await store.commit([{ ns: NAMESPACES.meta, key: BEGUN_FOR, value: JSON.stringify(storeId) }]);
+    await store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: BEGUN_FOR, value: JSON.stringify(storeId) }]);
   }
 
   private get termByClock(): number {
@@ -138,7 +143,7 @@ export class Terms {
   /** Changes the store id after the repository has lost data that it had confirmed. */
   async renewStore(): Promise<void> {
     const renewed = this.renewed + 1;
-    await this.deps.store.commit([{ ns: NAMESPACES.meta, key: RENEWED, value: String(renewed) }]);
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: RENEWED, value: String(renewed) }]);
     this.renewed = renewed;
   }
 
@@ -164,7 +169,7 @@ export class Terms {
   /** Returns the signed record of the coordinator's progress that members store. Call `announce` first. */
   witness(): string {
     const { lineage, counters, signer, networkKey } = this.deps;
-    const witness: Witness = {
+    const witness: CoordinatorProgressToken = {
       network: this.options.network,
       term: this.term,
       ...lineage.now,
@@ -172,7 +177,7 @@ export class Terms {
       networkKey: networkKey?.sealed,
     };
     const of = JSON.stringify(witness);
-    if (this.last?.of !== of) this.last = { of, token: issueWitness(signer, witness) };
+    if (this.last?.of !== of) this.last = { of, token: issueCoordinatorProgressToken(signer, witness) };
     return this.last.token;
   }
 
@@ -180,17 +185,17 @@ export class Terms {
    * Checks a member's progress token, and durably starts a new term if it reveals lost state. Call it before acting on
    * the member's registration.
    */
-  async hear(token: string, from: string, roster?: Roster): Promise<void> {
+  async hear(token: string, from: string, roster?: SignedCoordinatorList): Promise<void> {
     const { signer, lineage, counters, log } = this.deps;
-    let reported: Witness;
+    let reported: CoordinatorProgressToken;
     try {
-      reported = checkWitness(token, { network: this.options.network, coordinator: signer.peerId });
+      reported = verifyCoordinatorProgressToken(token, { network: this.options.network, coordinator: signer.peerId });
     } catch (error) {
       log.warn({ from, reason: describeError(error) }, 'member presented an invalid coordinator progress token');
       return;
     }
     await this.mutex.run(async () => {
-      if (roster !== undefined && roster.active !== SOLE_SEAT) {
+      if (roster !== undefined && roster.active !== SINGLE_COORDINATOR_NUMBER) {
         this.knowsOfSeats = true;
         // The list's term can exceed the token's if the member learnt of a takeover only from its peers.
         if (roster.term > this.term) reported.term = Math.max(reported.term, roster.term);
@@ -200,7 +205,7 @@ export class Terms {
       if (this.isTermUnsaved) await this.write(from, () => counters.sameTerm());
       // A term that began before any member registered knows only the backup's node numbers.
       const isBehind = this.options.isRestored === true && reported.nodeNumber > counters.nodeNumber;
-      if (!isBehind && !isForgotten(reported, { term: this.term, starts: lineage.starts })) return;
+      if (!isBehind && !hasLostCoordinatorState(reported, { term: this.term, starts: lineage.starts })) return;
       this.deps.networkKey?.recall(reported.networkKey);
       await this.begin(
         Math.max(this.term, reported.term) + 1,
@@ -217,9 +222,9 @@ export class Terms {
   async hearEpoch(epoch: number, from: string): Promise<void> {
     await this.mutex.run(async () => {
       const { counters } = this.deps;
-      if (epoch <= epochOf(this.term, counters.epoch)) return;
-      this.rejectHigherTerm(termOf(epoch));
-      await this.begin(termOf(epoch) + 1, counters.nodeNumber, from);
+      if (epoch <= composeEpoch(this.term, counters.epoch)) return;
+      this.rejectHigherTerm(getTermFromEpoch(epoch));
+      await this.begin(getTermFromEpoch(epoch) + 1, counters.nodeNumber, from);
     });
   }
 
@@ -229,7 +234,7 @@ export class Terms {
   }
 
   /** Returns the latest restore or takeover while it is recent enough to show to the operator. */
-  notice(): Restored | null {
+  notice(): CoordinatorRestoreRecord | null {
     const { restored } = this;
     const shownMs = this.isTakeover ? TAKEOVER_SHOWN_MS : SHOWN_MS;
     return restored !== undefined && this.deps.clock.now() - restored.at < shownMs ? restored : null;
@@ -248,7 +253,7 @@ export class Terms {
     const { counters } = this.deps;
     const above = counters.isUnheard ? this.termByClock : 0;
     const lowest = Math.max(term, above);
-    const next = counters.isSeated || this.knowsOfSeats ? nextOfSeat(lowest - 1, counters.seat) : lowest;
+    const next = counters.isSeated || this.knowsOfSeats ? nextNumberForMachine(lowest - 1, counters.seat) : lowest;
     return this.write(said, () => counters.beginTerm(next, nodeNumber));
   }
 
@@ -258,14 +263,14 @@ export class Terms {
     await invitations.withdrawAll(async (withdrawals) => {
       // Read and commit the counters in the same tick, or a number issued in between would be reissued after a restart.
       const numbers = counted();
-      const restored: Restored = {
+      const restored: CoordinatorRestoreRecord = {
         at: clock.now(),
         term: this.term,
         said,
         invitations: withdrawals.length,
         ...(isTakeover && { isTakeover }),
       };
-      const notice: StoreOp = { ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(restored) };
+      const notice: StoreOp = { ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(restored) };
       await store.commit([numbers, ...withdrawals, notice, ...(this.deps.networkKey?.ops() ?? [])]);
       this.restored = restored;
       if (isTakeover) log.warn(restored, 'taking over as the active coordinator in a new term');
@@ -276,15 +281,19 @@ export class Terms {
 }
 
 /** Whether a progress token records progress that this coordinator has lost. Tokens from earlier terms are ignored. */
-export function isForgotten(
-  reported: Witness,
+export function hasLostCoordinatorState(
+  reported: CoordinatorProgressToken,
   own: { term: number; starts: readonly { nonce: string; mark: number }[] },
 ): boolean {
   if (reported.term !== own.term) return reported.term > own.term;
-  return !goesOnFrom(reported, own.starts);
+  return !continuesFromStart(reported, own.starts);
 }
 
-export function restoredText({ said, invitations, isTakeover }: Omit<Restored, 'at' | 'term'>): string {
+export function formatRestoreNotice({
+  said,
+  invitations,
+  isTakeover,
+}: Omit<CoordinatorRestoreRecord, 'at' | 'term'>): string {
   const withdrawn =
     invitations === 0
       ? ''

@@ -6,18 +6,22 @@
  * lacked copies.
  */
 
-import { type CompareAnswer, UNSAFE_TOLD_MAX, UNSAFE_TOLD_MEANWHILE_MAX } from '../../protocol/calls/handover.js';
+import {
+  type InventoryComparisonResponse,
+  UNSAFE_ITEMS_INTERIM_LISTED_MAX,
+  UNSAFE_ITEMS_LISTED_MAX,
+} from '../../protocol/calls/handover.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Background } from '../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Limit } from '../../protocol/runtime/waiting/limit.js';
-import type { Holder, HolderQuestions } from './holder-questions.js';
-import type { DrainRecord, Inventories, PageResult } from './inventories.js';
-import { judgeInventory } from './receipts.js';
+import type { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type { Holder, HolderVerifier } from './holder-verifier.js';
+import type { DrainInventoryStore, DrainRecord, InventoryPageResult } from './inventories.js';
+import { checkInventoryCopies } from './receipts.js';
 
-export interface ComparisonDeps {
-  inventories: Pick<Inventories, 'page' | 'save' | 'saveResult' | 'results' | 'unsafe'>;
-  questions: Pick<HolderQuestions, 'ask' | 'isRight'>;
+export interface InventoryComparisonDeps {
+  inventories: Pick<DrainInventoryStore, 'page' | 'save' | 'saveResult' | 'results' | 'unsafe'>;
+  questions: Pick<HolderVerifier, 'ask' | 'isRight'>;
   /** Returns the holders that can be queried now, the repository first. */
   holders: () => Holder[];
   /** Returns an institution's serving nodes, which are the only valid holders of its local-only items. */
@@ -31,28 +35,28 @@ export interface ComparisonDeps {
   /** Resolves when holders have had time to reconnect after the coordinator started. */
   settled: (signal: AbortSignal) => Promise<void>;
   /** Limits how many pages are compared concurrently across all drains. */
-  pages: Limit;
+  pages: Semaphore;
   /** Whether an account is erased. Erased accounts need no copies, although a node may still list them. */
   isErased?: ((account: string) => boolean) | undefined;
-  background: Background;
+  background: BackgroundTasks;
   log: Logger;
 }
 
 /** Summary of a successful comparison, as recorded in the receipt. */
-export interface Compared {
+export interface InventoryComparisonSummary {
   copiesLeast: number;
   holders: string[];
   sampled: number;
 }
 
-export class Comparison {
-  private readonly results = new Map<number, PageResult>();
+export class InventoryComparison {
+  private readonly results = new Map<number, InventoryPageResult>();
   private readonly controller = new AbortController();
   private isRunning = false;
   private failure: { error: unknown } | undefined;
 
   constructor(
-    private readonly deps: ComparisonDeps,
+    private readonly deps: InventoryComparisonDeps,
     private readonly peer: string,
     private readonly record: DrainRecord,
   ) {}
@@ -83,7 +87,7 @@ export class Comparison {
   }
 
   /** Returns the progress of the comparison. */
-  async answer(): Promise<CompareAnswer> {
+  async answer(): Promise<InventoryComparisonResponse> {
     const checked = { objects: 0, bytes: 0 };
     const missing = { objects: 0, bytes: 0 };
     const lacking: number[] = [];
@@ -98,8 +102,8 @@ export class Comparison {
     }
     const { accounts, blobs, bytes } = this.record;
     const isFinished = !this.isRunning && this.failure === undefined && this.nextPage() === undefined;
-    const first: CompareAnswer['missing']['first'] = [];
-    const most = isFinished ? UNSAFE_TOLD_MAX : UNSAFE_TOLD_MEANWHILE_MAX;
+    const first: InventoryComparisonResponse['missing']['first'] = [];
+    const most = isFinished ? UNSAFE_ITEMS_LISTED_MAX : UNSAFE_ITEMS_INTERIM_LISTED_MAX;
     for (const page of lacking) {
       if (first.length >= most) break;
       for (const { kind, id, reason } of await this.deps.inventories.unsafe(this.peer, page)) {
@@ -118,7 +122,7 @@ export class Comparison {
    * Returns the summary if every item has enough copies and all their holders are still serving. Synchronous, so the
    * result cannot go stale.
    */
-  safeNow(serves: (peerId: string) => boolean): Compared | undefined {
+  safeNow(serves: (peerId: string) => boolean): InventoryComparisonSummary | undefined {
     if (this.isRunning || this.failure !== undefined || this.nextPage() !== undefined) return undefined;
     const holders = new Set<string>();
     let copiesLeast = Number.POSITIVE_INFINITY;
@@ -173,8 +177,12 @@ export class Comparison {
       for (const [holder, chunk] of replies.wrong) record.wrong[holder] = { ...chunk, round };
       await inventories.save(peer, record);
     }
-    const { unsafe, copiesLeast } = judgeInventory(needed, (item) => replies.found.get(item) ?? new Set(), copies);
-    const result: PageResult = {
+    const { unsafe, copiesLeast } = checkInventoryCopies(
+      needed,
+      (item) => replies.found.get(item) ?? new Set(),
+      copies,
+    );
+    const result: InventoryPageResult = {
       round,
       copies,
       size: sizeOf(items),
@@ -214,7 +222,7 @@ export class Comparison {
     return undefined;
   }
 
-  private isValid({ copies, round, missing, holders }: PageResult): boolean {
+  private isValid({ copies, round, missing, holders }: InventoryPageResult): boolean {
     if (copies !== this.record.copies) return false;
     if (missing.objects > 0 && round !== this.record.round) return false;
     return holders.every((holder) => this.record.wrong[holder.peerId] === undefined && this.deps.counts(holder));

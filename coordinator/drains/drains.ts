@@ -9,36 +9,36 @@
  */
 import { MerkleTree } from '../../protocol/blobs/inventory.js';
 import {
-  type CompareAnswer,
+  formatInventoryLine,
   INVENTORY_ITEMS_MAX,
   INVENTORY_PAGES_MAX,
+  type InventoryComparisonResponse,
   type InventoryItem,
-  inventoryLine,
 } from '../../protocol/calls/handover.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
-import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import type { Counters } from '../directory/counters.js';
+import type { CoordinatorCounters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { NAMESPACES } from '../namespaces.js';
-import { type Compared, Comparison } from './comparison.js';
-import { type Holder, type HolderQueries, HolderQuestions } from './holder-questions.js';
-import { type DrainRecord, Inventories } from './inventories.js';
-import { mayLeave } from './may-leave.js';
-import { orderProblem, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from './receipts.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { InventoryComparison, type InventoryComparisonSummary } from './comparison.js';
+import { type Holder, type HolderQueries, HolderVerifier } from './holder-verifier.js';
+import { DrainInventoryStore, type DrainRecord } from './inventories.js';
+import { decideDrainAdmission } from './may-leave.js';
+import { findInventoryOrderError, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from './receipts.js';
 
 interface Drain {
   readonly record: DrainRecord;
-  comparison: Comparison;
+  comparison: InventoryComparison;
   /** Merkle tree over the pages received so far. Undefined once the inventory is complete. */
   tree: MerkleTree | undefined;
 }
@@ -49,7 +49,7 @@ export interface DrainsDeps {
     'find' | 'get' | 'list' | 'draining' | 'drainCancelled' | 'drainReopened' | 'drainedOp' | 'startedAtMs'
   >;
   directory: Pick<Directory, 'homes'>;
-  counters: Counters;
+  counters: CoordinatorCounters;
   store: Store;
   queries: HolderQueries;
   isErased?: (account: string) => boolean;
@@ -71,21 +71,21 @@ const PAGE_CONCURRENCY = 4;
 /** Placeholder store id for the repository, which is queried directly in this process. */
 const OWN_STORE = 'own';
 
-export class Drains implements Part {
+export class Drains implements LifecycleService {
   private readonly drains = new Map<string, Drain>();
-  private readonly locks = new Turns();
-  private readonly inventories: Inventories;
-  private readonly questions: HolderQuestions;
-  private readonly background: Background;
-  private readonly pages = new Limit(PAGE_CONCURRENCY);
+  private readonly locks = new KeyedMutex();
+  private readonly inventories: DrainInventoryStore;
+  private readonly questions: HolderVerifier;
+  private readonly background: BackgroundTasks;
+  private readonly pages = new Semaphore(PAGE_CONCURRENCY);
 
   constructor(
     private readonly deps: DrainsDeps,
     private readonly options: DrainsOptions,
   ) {
-    this.inventories = new Inventories(deps);
-    this.questions = new HolderQuestions(deps);
-    this.background = new Background(deps);
+    this.inventories = new DrainInventoryStore(deps);
+    this.questions = new HolderVerifier(deps);
+    this.background = new BackgroundTasks(deps);
   }
 
   /** Restores the drains announced before a restart. Must run after the registry has started. */
@@ -156,7 +156,7 @@ export class Drains implements Part {
     const { clock } = this.deps;
     const present = this.domains(leaver);
     const others = this.others(leaver);
-    const answer = mayLeave({ present, others, copies, nowMs: clock.monotonic() });
+    const answer = decideDrainAdmission({ present, others, copies, nowMs: clock.monotonic() });
     const domains = present.size;
     if (answer.may === 'wait') throw handoverErrors('others-away', { domains, copies, names: answer.for.join(', ') });
     if (answer.may === 'not') throw handoverErrors('too-few-domains', { domains, copies });
@@ -200,7 +200,7 @@ export class Drains implements Part {
    * Starts the inventory comparison if needed, and returns its progress.
    * @throws `handover/not-draining`, `handover/accounts-left`, `handover/inventory-order`
    */
-  async compare(peer: string, root: string, round: number): Promise<CompareAnswer> {
+  async compare(peer: string, root: string, round: number): Promise<InventoryComparisonResponse> {
     const issued = await this.existingReceipt(peer, root);
     if (issued !== undefined) {
       const { accounts, blobs, bytes } = verifyReceipt(issued).receipt;
@@ -213,7 +213,7 @@ export class Drains implements Part {
   }
 
   /** Returns the comparison's progress, or undefined until the whole inventory has arrived. */
-  async progress(peer: string): Promise<CompareAnswer | undefined> {
+  async progress(peer: string): Promise<InventoryComparisonResponse | undefined> {
     const drain = this.drains.get(peer);
     return drain?.record.complete ? drain.comparison.answer() : undefined;
   }
@@ -237,7 +237,11 @@ export class Drains implements Part {
     if (compared === undefined || registry.get(peer)?.record.state !== 'draining') throw handoverErrors('not-compared');
     const { number, op, text } = this.buildReceipt(peer, drain.record, compared);
     const drained = registry.drainedOp(peer, String(number));
-    await store.commit([op, { ns: NAMESPACES.receipts, key: String(number), value: text }, drained.op]);
+    await store.commit([
+      op,
+      { ns: COORDINATOR_STORE_NAMESPACES.receipts, key: String(number), value: text },
+      drained.op,
+    ]);
     const isDrained = drained.done();
     if (this.drains.get(peer) === drain) this.drop(peer);
     // The node restarted during the write, so the receipt covers its previous run and is withheld.
@@ -245,7 +249,7 @@ export class Drains implements Part {
     return text;
   }
 
-  private buildReceipt(peer: string, record: DrainRecord, compared: Compared) {
+  private buildReceipt(peer: string, record: DrainRecord, compared: InventoryComparisonSummary) {
     const { registry, counters, signer, clock } = this.deps;
     const { record: known, location } = registry.find(peer);
     const { accounts, blobs, bytes, copies, root } = record;
@@ -288,7 +292,7 @@ export class Drains implements Part {
 
   private async addTo(peer: string, drain: Drain, items: readonly InventoryItem[], last: boolean): Promise<number> {
     const { record, tree } = drain;
-    const problem = orderProblem(record.last, items);
+    const problem = findInventoryOrderError(record.last, items);
     if (problem !== undefined) throw handoverErrors('inventory-order', { reason: problem });
     const total = record.accounts + record.blobs + items.length;
     if (total > INVENTORY_ITEMS_MAX || record.pages >= INVENTORY_PAGES_MAX) {
@@ -308,7 +312,7 @@ export class Drains implements Part {
       // The order check needs only the last item's kind and id, not its version vector.
       ...(end === undefined ? {} : { last: { kind: end.kind, id: end.id, bytes: 0 } }),
     };
-    for (const item of items) tree.add(inventoryLine(item));
+    for (const item of items) tree.add(formatInventoryLine(item));
     if (last) next.root = tree.rootHex();
     try {
       await this.inventories.addPage(peer, record.pages, items, next);
@@ -330,7 +334,7 @@ export class Drains implements Part {
 
   private add(peer: string, record: DrainRecord): Drain {
     const isCurrent = () => this.drains.get(peer) === drain && this.isFromCurrentBoot(peer, drain);
-    const comparison = new Comparison(
+    const comparison = new InventoryComparison(
       {
         inventories: this.inventories,
         questions: this.questions,
@@ -394,8 +398,8 @@ export class Drains implements Part {
     const nodes = this.nodes(leaver, this.others(leaver));
     const repository = {
       peerId: signer.peerId,
-      name: REPOSITORY_DOMAIN,
-      domain: REPOSITORY_DOMAIN,
+      name: REPOSITORY_FAILURE_DOMAIN,
+      domain: REPOSITORY_FAILURE_DOMAIN,
       storeId: OWN_STORE,
     };
     return [repository, ...nodes];
@@ -450,7 +454,7 @@ export class Drains implements Part {
     const { registry, store, signer } = this.deps;
     const { state, receipt: number, last } = registry.find(peer).record;
     if (state !== 'drained') return undefined;
-    const bytes = number === undefined ? undefined : await store.get(NAMESPACES.receipts, number);
+    const bytes = number === undefined ? undefined : await store.get(COORDINATOR_STORE_NAMESPACES.receipts, number);
     const text = bytes === undefined ? '' : Buffer.from(bytes).toString('utf8');
     if (text !== '') {
       const { receipt } = verifyReceipt(text, signer.peerId);

@@ -3,17 +3,22 @@
  * never fully in memory and a restarted coordinator can resume. The namespaces hold JSON:
  * - drains: peer → `DrainRecord`
  * - inventories: peer/page → the page's items
- * - comparisons: peer/page → `PageResult` and the items that lack copies
+ * - comparisons: peer/page → `InventoryPageResult` and the items that lack copies
  */
 import { z } from 'zod';
-import { INVENTORY_KINDS, type InventoryItem, inventoryItem, UNSAFE_TOLD_MAX } from '../../protocol/calls/handover.js';
+import {
+  INVENTORY_KINDS,
+  type InventoryItem,
+  inventoryItemSchema,
+  UNSAFE_ITEMS_LISTED_MAX,
+} from '../../protocol/calls/handover.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
-import { NAMESPACES } from '../namespaces.js';
-import type { Unsafe } from './receipts.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import type { UnderReplicatedItem } from './receipts.js';
 
 const count = z.number().int().nonnegative();
 
-export const drainRecord = z.object({
+export const drainRecordSchema = z.object({
   /** Identifies the boot of the node that announced the drain. A restart invalidates the inventory. */
   start: z.string(),
   copies: z.number().int().positive(),
@@ -25,13 +30,13 @@ export const drainRecord = z.object({
   accounts: count,
   blobs: count,
   bytes: count,
-  last: inventoryItem.optional(),
+  last: inventoryItemSchema.optional(),
   /** The comparison round. Pages that lacked copies in an earlier round are checked again. */
   round: count,
   /** Holder → the chunk and round of its failed spot check. None of its copies count until it passes. */
   wrong: z.record(z.string(), z.object({ id: z.string(), chunk: count, round: count })),
 });
-export type DrainRecord = z.output<typeof drainRecord>;
+export type DrainRecord = z.output<typeof drainRecordSchema>;
 
 const amount = z.object({ objects: count, bytes: count });
 
@@ -46,19 +51,19 @@ const pageResult = z.object({
   holders: z.array(z.object({ peerId: z.string(), storeId: z.string() })),
   sampled: count,
 });
-export type PageResult = z.output<typeof pageResult>;
+export type InventoryPageResult = z.output<typeof pageResult>;
 
 const unsafe = z.object({ kind: z.enum(INVENTORY_KINDS), id: z.string(), bytes: count, reason: z.string() });
-const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(UNSAFE_TOLD_MAX) });
+const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(UNSAFE_ITEMS_LISTED_MAX) });
 
 const DELETES_PER_BATCH = 1000;
 
-export class Inventories {
+export class DrainInventoryStore {
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate' | 'commit'> }) {}
 
   async *all(): AsyncIterable<[string, DrainRecord]> {
-    for await (const [peer, bytes] of this.deps.store.iterate(NAMESPACES.drains)) {
-      yield [peer, drainRecord.parse(readJson(bytes))];
+    for await (const [peer, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.drains)) {
+      yield [peer, drainRecordSchema.parse(readJson(bytes))];
     }
   }
 
@@ -70,36 +75,45 @@ export class Inventories {
   async addPage(peer: string, page: number, items: readonly InventoryItem[], record: DrainRecord): Promise<void> {
     const value = JSON.stringify(items);
     await this.deps.store.commit([
-      { ns: NAMESPACES.inventories, key: pageKey(peer, page), value },
+      { ns: COORDINATOR_STORE_NAMESPACES.inventories, key: pageKey(peer, page), value },
       recordOp(peer, record),
     ]);
   }
 
   async page(peer: string, page: number): Promise<InventoryItem[]> {
-    const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.inventories, pageKey(peer, page)));
-    return z.array(inventoryItem).parse(found);
+    const found = readJson<unknown>(
+      await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.inventories, pageKey(peer, page)),
+    );
+    return z.array(inventoryItemSchema).parse(found);
   }
 
-  async saveResult(peer: string, page: number, result: PageResult, unsafe: readonly Unsafe[]): Promise<void> {
-    const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, UNSAFE_TOLD_MAX) });
-    await this.deps.store.commit([{ ns: NAMESPACES.comparisons, key: pageKey(peer, page), value }]);
+  async saveResult(
+    peer: string,
+    page: number,
+    result: InventoryPageResult,
+    unsafe: readonly UnderReplicatedItem[],
+  ): Promise<void> {
+    const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, UNSAFE_ITEMS_LISTED_MAX) });
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.comparisons, key: pageKey(peer, page), value }]);
   }
 
   /** Iterates over the saved comparison results in page order. */
-  async *results(peer: string): AsyncIterable<[number, PageResult]> {
-    for await (const [key, bytes] of this.deps.store.iterate(NAMESPACES.comparisons, rangeOf(peer))) {
+  async *results(peer: string): AsyncIterable<[number, InventoryPageResult]> {
+    for await (const [key, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.comparisons, rangeOf(peer))) {
       yield [Number(key.slice(peer.length + 1)), pageResult.parse(readJson(bytes))];
     }
   }
 
-  async unsafe(peer: string, page: number): Promise<Unsafe[]> {
-    const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.comparisons, pageKey(peer, page)));
+  async unsafe(peer: string, page: number): Promise<UnderReplicatedItem[]> {
+    const found = readJson<unknown>(
+      await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.comparisons, pageKey(peer, page)),
+    );
     return found === undefined ? [] : storedResult.parse(found).unsafe;
   }
 
   /** Deletes the inventory and its comparison results, but not the drain record. */
   async clear(peer: string): Promise<void> {
-    for (const ns of [NAMESPACES.inventories, NAMESPACES.comparisons]) {
+    for (const ns of [COORDINATOR_STORE_NAMESPACES.inventories, COORDINATOR_STORE_NAMESPACES.comparisons]) {
       for (;;) {
         const keys: string[] = [];
         for await (const [key] of this.deps.store.iterate(ns, { ...rangeOf(peer), limit: DELETES_PER_BATCH })) {
@@ -117,12 +131,12 @@ export class Inventories {
     const over = { pages: 0, complete: false, root: '', accounts: 0, blobs: 0, bytes: 0, round: 0, wrong: {} };
     await this.save(peer, { start: '', copies: 1, ...over });
     await this.clear(peer);
-    await this.deps.store.commit([{ ns: NAMESPACES.drains, key: peer, delete: true }]);
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.drains, key: peer, delete: true }]);
   }
 }
 
 function recordOp(peer: string, record: DrainRecord): StoreOp {
-  return { ns: NAMESPACES.drains, key: peer, value: JSON.stringify(record) };
+  return { ns: COORDINATOR_STORE_NAMESPACES.drains, key: peer, value: JSON.stringify(record) };
 }
 
 function pageKey(peer: string, page: number): string {

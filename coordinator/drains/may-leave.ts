@@ -6,9 +6,9 @@
 import type { Peer } from '../members/peer.js';
 
 /** How long a drain waits for a lost node to return, counted from its loss or from the coordinator's start. */
-export const MAY_RETURN_MS = 60_000;
+export const NODE_RETURN_GRACE_MS = 60_000;
 
-export interface LeaveQuestion {
+export interface DrainAdmissionInput {
   /** The failure domains that are serving now, excluding that of the leaving node. */
   present: ReadonlySet<string>;
   /** Members of other institutions. */
@@ -18,15 +18,15 @@ export interface LeaveQuestion {
   nowMs: number;
 }
 
-export type LeaveAnswer = { may: 'leave' | 'not' } | { may: 'wait'; for: string[] };
+export type DrainAdmissionDecision = { may: 'leave' | 'not' } | { may: 'wait'; for: string[] };
 
-export function mayLeave({ present, others, copies, nowMs }: LeaveQuestion): LeaveAnswer {
+export function decideDrainAdmission({ present, others, copies, nowMs }: DrainAdmissionInput): DrainAdmissionDecision {
   if (present.size >= copies) return { may: 'leave' };
   const awaited = others.filter(
     ({ record, lostAtMs, awayUntil }) =>
       (record.state === 'serving' || record.state === 'joining') &&
       !present.has(record.name) &&
-      (awayUntil !== undefined || nowMs - (lostAtMs ?? nowMs) < MAY_RETURN_MS),
+      (awayUntil !== undefined || nowMs - (lostAtMs ?? nowMs) < NODE_RETURN_GRACE_MS),
   );
   const names = [...new Set(awaited.map(({ record }) => record.name))].sort();
   return present.size + names.length >= copies ? { may: 'wait', for: names } : { may: 'not' };

@@ -9,7 +9,7 @@ import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { locationSchema, nameSchema, networkSchema } from '../../protocol/trust/credential.js';
 import { peerIdSchema, type Signer } from '../../protocol/trust/identity.js';
-import { openToken, signToken } from '../../protocol/trust/signed.js';
+import { signToken, verifySignedToken } from '../../protocol/trust/signed.js';
 
 const count = z.number().int().nonnegative();
 /** Maximum number of holders listed in a receipt, so that it fits in one message. */
@@ -51,7 +51,7 @@ export function signReceipt(signer: Signer, receipt: Receipt): string {
 export function verifyReceipt(text: string, coordinator?: string): { receipt: Receipt; signer: string } {
   const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
   try {
-    const { payload, signer } = openToken(text.trim(), RECEIPT_KIND, receiptSchema);
+    const { payload, signer } = verifySignedToken(text.trim(), RECEIPT_KIND, receiptSchema);
     if (coordinator !== undefined && signer !== coordinator) throw invalid('it is signed by another coordinator');
     return { receipt: payload, signer };
   } catch (error) {
@@ -61,15 +61,15 @@ export function verifyReceipt(text: string, coordinator?: string): { receipt: Re
   }
 }
 
-export interface Unsafe {
+export interface UnderReplicatedItem {
   kind: InventoryItem['kind'];
   id: string;
   bytes: number;
   reason: string;
 }
 
-export interface Judged {
-  unsafe: Unsafe[];
+export interface InventoryCopyCheck {
+  unsafe: UnderReplicatedItem[];
   /** The lowest number of copies of any item, or the required number if there are no items. */
   copiesLeast: number;
 }
@@ -78,12 +78,12 @@ export interface Judged {
  * Finds the inventory items that lack copies. `domainsOf` returns the failure domains in which serving holders have an
  * item; each counts as one copy.
  */
-export function judgeInventory(
+export function checkInventoryCopies(
   items: readonly InventoryItem[],
   domainsOf: (item: InventoryItem) => ReadonlySet<string>,
   copies: number,
-): Judged {
-  const unsafe: Unsafe[] = [];
+): InventoryCopyCheck {
+  const unsafe: UnderReplicatedItem[] = [];
   let copiesLeast = Number.POSITIVE_INFINITY;
   for (const item of items) {
     const found = domainsOf(item).size;
@@ -100,7 +100,10 @@ export function judgeInventory(
 }
 
 /** Returns an error description unless the items are strictly ascending: accounts before blobs, each by id. */
-export function orderProblem(before: InventoryItem | undefined, items: readonly InventoryItem[]): string | undefined {
+export function findInventoryOrderError(
+  before: InventoryItem | undefined,
+  items: readonly InventoryItem[],
+): string | undefined {
   let last = before;
   for (const item of items) {
     if (last !== undefined && !(last.kind < item.kind || (last.kind === item.kind && last.id < item.id))) {
@@ -112,6 +115,9 @@ export function orderProblem(before: InventoryItem | undefined, items: readonly 
 }
 
 /** Whether the version vector `held` is at or beyond `wanted` in every segment. */
-export function covers(held: Readonly<Record<string, number>>, wanted: Readonly<Record<string, number>>): boolean {
+export function versionVectorCovers(
+  held: Readonly<Record<string, number>>,
+  wanted: Readonly<Record<string, number>>,
+): boolean {
   return Object.entries(wanted).every(([segment, seq]) => (held[segment] ?? 0) >= seq);
 }

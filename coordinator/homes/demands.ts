@@ -4,21 +4,21 @@
  * crashed.
  */
 import { z } from 'zod';
-import { type Fingerprint, withoutCode } from '../../protocol/account/catalog.js';
-import { ACCOUNT_NEEDS_MAX, type DemandReport } from '../../protocol/calls/catalog.js';
+import { type RequirementFingerprint, stripCodeFingerprint } from '../../protocol/account/catalog.js';
+import { ACCOUNT_REQUIREMENTS_MAX, type AccountRequirementsReport } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import type { Step } from '../../protocol/runtime/store/migrations/migration.js';
+import type { MigrationStep } from '../../protocol/runtime/store/migrations/migration.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
-import { NAMESPACES } from '../namespaces.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export interface Demand {
-  open: Fingerprint[];
-  /** Requirements of the work that would run next; see `DemandReport`. */
-  next: Fingerprint[];
+export interface AccountRequirements {
+  open: RequirementFingerprint[];
+  /** Requirements of the work that would run next; see `AccountRequirementsReport`. */
+  next: RequirementFingerprint[];
   /** Requirements of the user's recent work and requests, excluding those in `open`. */
-  recent: Fingerprint[];
+  recent: RequirementFingerprint[];
   isPinned: boolean;
   readsReferences: boolean;
 }
@@ -36,8 +36,8 @@ const storedDemand = z.object({
 });
 type Row = z.output<typeof storedDemand>;
 
-export class Demands {
-  private readonly locks = new Turns();
+export class AccountRequirementsStore {
+  private readonly locks = new KeyedMutex();
 
   constructor(
     private readonly deps: {
@@ -47,7 +47,7 @@ export class Demands {
     },
   ) {}
 
-  async of(account: string): Promise<Demand> {
+  async of(account: string): Promise<AccountRequirements> {
     const { used, ...row } = await this.row(account);
     // Each list is truncated separately, so `next` may contain requirements that `open` lacks.
     const open = [...new Set([...row.open, ...row.next])];
@@ -59,26 +59,26 @@ export class Demands {
     account,
     used,
     ...replaced
-  }: Pick<DemandReport, 'account' | 'used'> & Partial<DemandReport>): Promise<void> {
+  }: Pick<AccountRequirementsReport, 'account' | 'used'> & Partial<AccountRequirementsReport>): Promise<void> {
     return this.locks.take(account, async () => {
       const before = await this.row(account);
       const days = new Map(before.used);
-      for (const need of [...used, ...(replaced.open ?? [])]) days.set(withoutCode(need), this.today());
-      const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_NEEDS_MAX);
+      for (const need of [...used, ...(replaced.open ?? [])]) days.set(stripCodeFingerprint(need), this.today());
+      const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_REQUIREMENTS_MAX);
       const value = JSON.stringify({ ...before, ...replaced, used: latest });
       if (value === JSON.stringify(before) || this.deps.isErased(account)) return;
-      await this.deps.store.commit([{ ns: NAMESPACES.demands, key: account, value }]);
+      await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.demands, key: account, value }]);
     });
   }
 
   erase(account: string): Promise<void> {
     return this.locks.take(account, () =>
-      this.deps.store.commit([{ ns: NAMESPACES.demands, key: account, delete: true }]),
+      this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.demands, key: account, delete: true }]),
     );
   }
 
   private async row(account: string): Promise<Row> {
-    const bytes = await this.deps.store.get(NAMESPACES.demands, account);
+    const bytes = await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.demands, account);
     if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false, readsReferences: false };
     const row = storedDemand.parse(readJson(bytes));
     return { ...row, used: row.used.filter(([, day]) => this.today() - day <= RECENT_DAYS) };
@@ -92,7 +92,7 @@ export class Demands {
 /**
  * Downgrade step that deletes the stored requirements, which version 0.2.0 would leave behind when erasing an account.
  */
-export const dropDemands: Step = {
+export const dropAccountRequirements: MigrationStep = {
   doing: 'removing the lists of tools that accounts need',
-  run: ({ store }) => deleteRows(store, NAMESPACES.demands, {}),
+  run: ({ store }) => deleteRows(store, COORDINATOR_STORE_NAMESPACES.demands, {}),
 };

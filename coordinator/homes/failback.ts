@@ -3,14 +3,14 @@
  * while, so that accounts do not follow a flapping node.
  */
 import type { Peer } from '../members/peer.js';
-import { isOverloaded, routingNodeOf } from '../members/routing.js';
+import { isOverloaded, toRoutingNode } from '../members/routing.js';
 
-export type Homecoming = { go: true; to: string; reason: string } | { go: false; reason: string };
+export type FailbackDecision = { go: true; to: string; reason: string } | { go: false; reason: string };
 
-export function decideHomecoming(
+export function decideFailback(
   { home, preferred, nowMs }: { home: string; preferred: Peer | undefined; nowMs: number },
   { wellMs }: { wellMs: number },
-): Homecoming {
+): FailbackDecision {
   if (preferred === undefined) return { go: false, reason: "the user's preferred node is no longer a member" };
   const { peerId, name, state } = preferred.record;
   if (peerId === home) return { go: false, reason: `${name} is already the home node` };
@@ -18,7 +18,7 @@ export function decideHomecoming(
     return { go: false, reason: `${name} is not serving` };
   const forMs = nowMs - preferred.wellSinceMs;
   if (forMs < wellMs) return { go: false, reason: `${name} has been serving for only ${Math.floor(forMs / 1000)} s` };
-  const node = routingNodeOf(preferred);
+  const node = toRoutingNode(preferred);
   if (isOverloaded(node)) return { go: false, reason: `${name} is overloaded` };
   if (node.isFull) return { go: false, reason: `${name} has no free space` };
   return { go: true, to: peerId, reason: `${name} is the user's preferred node and is serving again` };

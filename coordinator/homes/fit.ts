@@ -1,15 +1,18 @@
 /** Pure functions that compare the tools and reference data of nodes with an account's requirements. */
-import { Catalog } from '../../protocol/account/catalog.js';
-import type { Catalogs } from '../members/catalogs.js';
-import type { Gap } from '../members/routing.js';
-import type { Demand } from './demands.js';
+import { CapabilityCatalog } from '../../protocol/account/catalog.js';
+import type { MemberToolCatalogs } from '../members/catalogs.js';
+import type { UnmetRequirementCounts } from '../members/routing.js';
+import type { AccountRequirements } from './demands.js';
 
-export type KnownCatalogs = Pick<Catalogs, 'of' | 'isOld'>;
+export type NodeCatalogLookup = Pick<MemberToolCatalogs, 'of' | 'isOld'>;
 
 /** Returns a function that counts the requirements that a node lacks. A node without a catalog lacks all of them. */
-export function gapsFor(demand: Pick<Demand, 'open' | 'recent'>, catalogs: KnownCatalogs): (peer: string) => Gap {
-  const open = Catalog.lacking(demand.open);
-  const recent = Catalog.lacking(demand.recent);
+export function createRequirementGapCounter(
+  demand: Pick<AccountRequirements, 'open' | 'recent'>,
+  catalogs: NodeCatalogLookup,
+): (peer: string) => UnmetRequirementCounts {
+  const open = CapabilityCatalog.lacking(demand.open);
+  const recent = CapabilityCatalog.lacking(demand.recent);
   return (peer) => {
     const catalog = catalogs.of(peer);
     return { isOld: catalogs.isOld(peer), open: open(catalog).length, recent: recent(catalog).length };
@@ -20,18 +23,21 @@ export function gapsFor(demand: Pick<Demand, 'open' | 'recent'>, catalogs: Known
  * Whether the account's unfinished work must avoid nodes older than 0.3.0, which could silently use different reference
  * data. Work accepted by an earlier release may return to the preferred node, where it most likely started.
  */
-export function needsChecks({ readsReferences, isPinned }: Demand, isPreferred: boolean): boolean {
+export function needsReferenceDataChecks(
+  { readsReferences, isPinned }: AccountRequirements,
+  isPreferred: boolean,
+): boolean {
   return readsReferences && (isPinned || !isPreferred);
 }
 
-export type ReturnTime = 'at once' | 'when idle' | 'after open work';
+export type FailbackTiming = 'at once' | 'when idle' | 'after open work';
 
 /** When an account should return from `home` to the node that its user prefers. */
-export function whenToReturn(
-  { open, next, recent, isPinned }: Omit<Demand, 'readsReferences'>,
+export function decideFailbackTiming(
+  { open, next, recent, isPinned }: Omit<AccountRequirements, 'readsReferences'>,
   { home, preferred }: { home: string; preferred: string },
-  catalogs: KnownCatalogs,
-): ReturnTime {
+  catalogs: NodeCatalogLookup,
+): FailbackTiming {
   const homeCatalog = catalogs.of(home);
   const preferredCatalog = catalogs.of(preferred);
   if (homeCatalog === undefined) return 'when idle';

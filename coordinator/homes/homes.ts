@@ -8,29 +8,29 @@ import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Timings } from '../../protocol/runtime/http/timing-page.js';
+import type { NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type Account, type Directory, preferredHome } from '../directory/directory.js';
+import { type Account, type Directory, getPreferredHome } from '../directory/directory.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 import {
-  type Gap,
-  nearest,
-  type Route,
+  chooseBestNode,
+  estimateUserLoad,
+  findBlockingPlacementRule,
+  type NodeRoutingResult,
   type RoutingNode,
-  ruleInTheWay,
-  weightOfUser,
-  withTimings,
+  type UnmetRequirementCounts,
+  withMeasuredLatencies,
 } from '../members/routing.js';
-import type { Witnesses } from '../members/witnesses.js';
-import type { Demand } from './demands.js';
-import { decideHomecoming, type Homecoming } from './failback.js';
-import { needsChecks } from './fit.js';
+import type { IndirectProber } from '../members/witnesses.js';
+import type { AccountRequirements } from './demands.js';
+import { decideFailback, type FailbackDecision } from './failback.js';
+import { needsReferenceDataChecks } from './fit.js';
 import { RecentVisitors } from './recent-visitors.js';
-import { decideRehome, type RehomeQuestion } from './rehome.js';
+import { decideRehome, type RehomeDecisionInput } from './rehome.js';
 
-export interface Resolved {
+export interface ResolvedHome {
   account: Account;
   /** The home node, if it is responding. */
   home: Peer | undefined;
@@ -50,14 +50,14 @@ const UNCHECKED_REFERENCES_REASON =
 
 /** An account's requirements, and how many of them each node lacks. */
 interface Fit {
-  gapOf(peer: string): Gap;
-  demand: Demand;
+  gapOf(peer: string): UnmetRequirementCounts;
+  demand: AccountRequirements;
 }
 
 export interface HomesOptions {
   /** How long a node must have been serving before accounts fail back to it. */
   wellMs: number;
-  thresholds: RehomeQuestion['thresholds'];
+  thresholds: RehomeDecisionInput['thresholds'];
 }
 
 export class Homes {
@@ -67,7 +67,7 @@ export class Homes {
     private readonly deps: {
       directory: Directory;
       registry: Registry;
-      witnesses: Pick<Witnesses, 'about'>;
+      witnesses: Pick<IndirectProber, 'about'>;
       placement?: Pick<PlacementPolicy, 'whyNotHome'>;
       /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
       missing: (account: Account) => Promise<number | undefined>;
@@ -90,8 +90,8 @@ export class Homes {
     account: Account,
     client?: LatLon,
     mayMove: () => boolean = () => true,
-    timings?: Timings,
-  ): Promise<Resolved> {
+    timings?: NodeLatencies,
+  ): Promise<ResolvedHome> {
     const { registry } = this.deps;
     const home = registry.get(account.home);
     // Fast path for most requests: the home node is alive and is not leaving.
@@ -117,7 +117,7 @@ export class Homes {
         awaySinceMs: home?.awaySinceMs,
         ...(home?.lostAtMs !== undefined ? { lostAtMs: home.lostAtMs } : {}),
       },
-      nodes: withTimings(nodes, timings, client),
+      nodes: withMeasuredLatencies(nodes, timings, client),
       servers: registry
         .list()
         .filter((peer) => peer.record.state === 'serving' || peer.record.state === 'draining')
@@ -134,7 +134,7 @@ export class Homes {
     });
     if (!decision.rehome) {
       const serves = decision.homeServes ? home : undefined;
-      const rule = serves ? undefined : ruleInTheWay(nodes, account.home);
+      const rule = serves ? undefined : findBlockingPlacementRule(nodes, account.home);
       if (rule !== undefined) return blockedByRule(account, rule);
       const { reasons, retryAfterMs, isHold } = decision;
       const hold = `${reasons[0]}. If it is not back within ${Math.ceil(retryAfterMs / 1000)} s, another node may take over`;
@@ -167,27 +167,27 @@ export class Homes {
   async requireSafe(account: Account, peer: string): Promise<void> {
     this.requireAllowed(account, peer);
     const fit = peer === account.home ? undefined : await this.deps.fit?.(account.account);
-    if (fit?.gapOf(peer).isOld && needsChecks(fit.demand, peer === preferredHome(account))) {
+    if (fit?.gapOf(peer).isOld && needsReferenceDataChecks(fit.demand, peer === getPreferredHome(account))) {
       throw placementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED_REFERENCES_REASON}` });
     }
   }
 
-  private async leaveForbiddenHome(account: Account, rule: string): Promise<Resolved> {
+  private async leaveForbiddenHome(account: Account, rule: string): Promise<ResolvedHome> {
     const nodes = await this.candidates(account);
-    const home = nodes.find(({ peerId, gap }) => peerId === preferredHome(account) && !gap?.open)?.peerId;
-    const { node } = nearest({ home, exclude: [account.home] }, nodes);
+    const home = nodes.find(({ peerId, gap }) => peerId === getPreferredHome(account) && !gap?.open)?.peerId;
+    const { node } = chooseBestNode({ home, exclude: [account.home] }, nodes);
     if (node === undefined) return blockedByRule(account, rule);
     const moved = await this.move(account, node, rule);
     return { account: moved, home: this.deps.registry.get(moved.home), reasons: [rule], retryAfterMs: 0 };
   }
 
   /** Decides whether an idle user's account can fail back to its preferred node. */
-  homecoming(account: Account, wellMs = this.options.wellMs): Homecoming {
-    const preferred = this.deps.registry.get(preferredHome(account) ?? '');
+  homecoming(account: Account, wellMs = this.options.wellMs): FailbackDecision {
+    const preferred = this.deps.registry.get(getPreferredHome(account) ?? '');
     const rule = preferred && this.deps.placement?.whyNotHome(account, preferred.record.peerId);
     if (rule !== undefined) return { go: false, reason: rule };
     const input = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
-    return decideHomecoming(input, { wellMs });
+    return decideFailback(input, { wellMs });
   }
 
   /**
@@ -216,12 +216,12 @@ export class Homes {
    * Chooses and assigns a new home for an account whose home node is leaving.
    * @throws `handover/no-new-home`, `handover/no-allowed-home`
    */
-  async handOver(account: Account): Promise<{ account: Account; route: Route }> {
+  async handOver(account: Account): Promise<{ account: Account; route: NodeRoutingResult }> {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
     const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
-    const route = nearest(
+    const route = chooseBestNode(
       {
         ...(location ? { client: location } : {}),
         institution: home?.record.name,
@@ -230,7 +230,7 @@ export class Homes {
       },
       nodes,
     );
-    const rule = ruleInTheWay(nodes, account.home);
+    const rule = findBlockingPlacementRule(nodes, account.home);
     if (rule !== undefined) throw handoverErrors('no-allowed-home', { account: account.account, reason: rule });
     if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
     return { account: await this.assignHome(account, route.node, nodes), route };
@@ -242,8 +242,11 @@ export class Homes {
   }
 
   /** Chooses the best node for an anonymous user. */
-  nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: Timings): Route {
-    return nearest({ ...(client ? { client } : {}), exclude }, withTimings(this.nodes(), timings, client));
+  nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: NodeLatencies): NodeRoutingResult {
+    return chooseBestNode(
+      { ...(client ? { client } : {}), exclude },
+      withMeasuredLatencies(this.nodes(), timings, client),
+    );
   }
 
   /** Records that an anonymous user was routed to a node. */
@@ -257,7 +260,7 @@ export class Homes {
    */
   private async assignHome({ account, home }: Account, to: string, nodes: readonly RoutingNode[]): Promise<Account> {
     const { registry, directory } = this.deps;
-    registry.assigned(to, account, weightOfUser(nodes));
+    registry.assigned(to, account, estimateUserLoad(nodes));
     const moved = await directory.rehome(account, home, to);
     // A concurrent request has already moved the account to another node.
     if (moved.home !== to) registry.arrived(to, account);
@@ -270,7 +273,7 @@ export class Homes {
       node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
       if (fit === undefined) continue;
       node.gap = fit.gapOf(node.peerId);
-      if (node.gap.isOld && needsChecks(fit.demand, node.peerId === preferredHome(account)))
+      if (node.gap.isOld && needsReferenceDataChecks(fit.demand, node.peerId === getPreferredHome(account)))
         node.forbidden ??= UNCHECKED_REFERENCES_REASON;
     }
     return nodes;
@@ -284,6 +287,6 @@ export class Homes {
   }
 }
 
-function blockedByRule(account: Account, rule: string): Resolved {
+function blockedByRule(account: Account, rule: string): ResolvedHome {
   return { account, home: undefined, reasons: [rule], retryAfterMs: MOVE_RETRY_MS, hold: rule, isForbidden: true };
 }

@@ -5,24 +5,24 @@
  */
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Directory } from '../directory/directory.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import type { Witnesses } from '../members/witnesses.js';
+import type { IndirectProber } from '../members/witnesses.js';
 import type { Homes } from './homes.js';
 
-export interface LostHomesDeps {
+export interface LostNodeFailoverDeps {
   directory: Pick<Directory, 'homes' | 'homedAt' | 'byId'>;
   registry: Pick<Registry, 'list' | 'get'>;
   homes: Pick<Homes, 'resolve'>;
-  witnesses: Pick<Witnesses, 'about'>;
+  witnesses: Pick<IndirectProber, 'about'>;
   clock: Clock;
   log: Logger;
 }
 
-export interface LostQuestion {
+export interface LostNodeCheckInput {
   home: Pick<Peer, 'lostAtMs'> & { record: Pick<PeerRecord, 'state' | 'awayUntil'> };
   /**
    * Monotonic time since which the coordinator has continuously reached at least one node. Undefined if it reaches
@@ -45,7 +45,14 @@ const PAUSE_MS = 500;
  * Whether a lost home node's grace period has expired. Time during which the coordinator reached no node does not
  * count.
  */
-export function isGivenUp({ home, hearsSinceMs, isReached, nowMs, now, graceMs }: LostQuestion): boolean {
+export function isLostNodeGraceExpired({
+  home,
+  hearsSinceMs,
+  isReached,
+  nowMs,
+  now,
+  graceMs,
+}: LostNodeCheckInput): boolean {
   const { state, awayUntil } = home.record;
   if (hearsSinceMs === undefined || nowMs - hearsSinceMs < graceMs) return false;
   if (state === 'revoked') return true;
@@ -54,15 +61,15 @@ export function isGivenUp({ home, hearsSinceMs, isReached, nowMs, now, graceMs }
   return home.lostAtMs !== undefined && nowMs - home.lostAtMs >= graceMs;
 }
 
-export class LostHomes implements Part {
-  private readonly background: Background;
+export class LostNodeFailover implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private hearsSinceMs: number | undefined;
 
   constructor(
-    private readonly deps: LostHomesDeps,
+    private readonly deps: LostNodeFailoverDeps,
     private readonly options: { graceMs: number },
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   async start(): Promise<void> {
@@ -112,6 +119,6 @@ export class LostHomes implements Part {
     const isReached = witnesses.about(peer).reach.length > 0;
     const home = registry.get(peer);
     const times = { hearsSinceMs: this.hearsSinceMs, nowMs: clock.monotonic(), now: clock.now() };
-    return home !== undefined && isGivenUp({ home, isReached, ...times, ...this.options });
+    return home !== undefined && isLostNodeGraceExpired({ home, isReached, ...times, ...this.options });
   }
 }

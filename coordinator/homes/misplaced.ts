@@ -5,9 +5,9 @@
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Directory } from '../directory/directory.js';
 import type { Registry } from '../members/registry.js';
 import type { Homes } from './homes.js';
@@ -16,7 +16,7 @@ const RETRY_MS = 30_000;
 /** Pause between moves, since each makes a node read a whole account log. */
 const PAUSE_MS = 200;
 
-export interface MisplacedDeps {
+export interface MisplacedAccountMoverDeps {
   placement: Pick<PlacementPolicy, 'rules' | 'isUnused'>;
   directory: Pick<Directory, 'homedAt' | 'byId'>;
   registry: Pick<Registry, 'list'>;
@@ -25,17 +25,17 @@ export interface MisplacedDeps {
   log: Logger;
 }
 
-export class Misplaced implements Part {
-  private readonly background: Background;
+export class MisplacedAccountMover implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: MisplacedDeps) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: MisplacedAccountMoverDeps) {
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
     const { placement, clock, log } = this.deps;
-    const wakeup = new Wakeup(clock);
+    const wakeup = new WakeupSignal(clock);
     this.release = placement.rules.onChange(() => wakeup.wake());
     this.background.run('move accounts to allowed homes', async (signal) => {
       while (!signal.aborted) {

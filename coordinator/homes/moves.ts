@@ -4,32 +4,32 @@
  * its next job and the home cannot; or the preferred node is gone, the two are equal on the next job, and that node
  * lacks strictly fewer requirements.
  */
-import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
-import { NEEDS_PER_CALL_MAX } from '../../protocol/calls/catalog.js';
+import { CapabilityCatalog, type RequirementFingerprint } from '../../protocol/account/catalog.js';
+import { REQUIREMENTS_PER_CALL_MAX } from '../../protocol/calls/catalog.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { Recent } from '../../protocol/runtime/recent.js';
-import { type Account, preferredHome } from '../directory/directory.js';
-import type { Catalogs } from '../members/catalogs.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
+import { type Account, getPreferredHome } from '../directory/directory.js';
+import type { MemberToolCatalogs } from '../members/catalogs.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { nearest } from '../members/routing.js';
-import type { Demand, Demands } from './demands.js';
-import type { Homecoming } from './failback.js';
-import { gapsFor, whenToReturn } from './fit.js';
+import { chooseBestNode } from '../members/routing.js';
+import type { AccountRequirements, AccountRequirementsStore } from './demands.js';
+import type { FailbackDecision } from './failback.js';
+import { createRequirementGapCounter, decideFailbackTiming } from './fit.js';
 import type { Homes } from './homes.js';
 
 /**
  * A decision to move an account. `isUrgent` means that the home lacks a requirement, so the move does not wait for the
  * user to be idle.
  */
-export type Move = Homecoming & { isUrgent: boolean };
+export type AccountMoveDecision = FailbackDecision & { isUrgent: boolean };
 
-export interface MovesDeps {
+export interface AccountMoverDeps {
   homes: Pick<Homes, 'homecoming' | 'candidates' | 'move'>;
   registry: Pick<Registry, 'get'>;
-  demands: Pick<Demands, 'of' | 'record'>;
-  catalogs: Pick<Catalogs, 'of' | 'isOld' | 'uniqueTo'>;
+  demands: Pick<AccountRequirementsStore, 'of' | 'record'>;
+  catalogs: Pick<MemberToolCatalogs, 'of' | 'isOld' | 'uniqueTo'>;
   clock: Clock;
 }
 
@@ -42,28 +42,28 @@ const REPEAT_MS = 10 * 60_000;
 /** Blocked work waits this long for a preferred node that is down, so that a restart causes no extra move. */
 const RESTART_MS = 30_000;
 const REMEMBERED_MAX = 100_000;
-const NO_BETTER_NODE: Move = {
+const NO_BETTER_NODE: AccountMoveDecision = {
   go: false,
   reason: 'no other node has more of the tools and reference data that the unfinished work needs',
   isUrgent: true,
 };
 
-export class Moves {
-  private readonly movedAt = new Recent<string, number>(REMEMBERED_MAX);
+export class AccountMover {
+  private readonly movedAt = new LruCache<string, number>(REMEMBERED_MAX);
 
   constructor(
-    private readonly deps: MovesDeps,
+    private readonly deps: AccountMoverDeps,
     private readonly options: { wellMs: number; graceMs: number },
   ) {}
 
-  async decide(account: Account): Promise<Move> {
+  async decide(account: Account): Promise<AccountMoveDecision> {
     const { registry, demands, catalogs, clock } = this.deps;
     const demand = await demands.of(account.account);
     const failback = this.toPreferredNode(account, demand);
     const homeCatalog = catalogs.of(account.home);
     if (homeCatalog === undefined || (failback.go && failback.isUrgent)) return failback;
-    const own = registry.get(preferredHome(account) ?? account.home);
-    const lacks = (needs: Fingerprint[]) => Catalog.lacking(needs)(homeCatalog).length > 0;
+    const own = registry.get(getPreferredHome(account) ?? account.home);
+    const lacks = (needs: RequirementFingerprint[]) => CapabilityCatalog.lacking(needs)(homeCatalog).length > 0;
     if (lacks(demand.open) && this.isGone(own)) return this.toThirdNode(account, demand, true);
     const changedAtMs = own?.wellSinceMs ?? own?.awaySinceMs ?? own?.lostAtMs ?? Number.NEGATIVE_INFINITY;
     const mayReturnSoon = failback.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
@@ -72,11 +72,11 @@ export class Moves {
     return onward.go ? onward : failback;
   }
 
-  private toPreferredNode(account: Account, demand: Demand): Move {
+  private toPreferredNode(account: Account, demand: AccountRequirements): AccountMoveDecision {
     const { homes, catalogs } = this.deps;
     const { home } = account;
-    const preferred = preferredHome(account) ?? home;
-    const time = preferred === home ? 'when idle' : whenToReturn(demand, { home, preferred }, catalogs);
+    const preferred = getPreferredHome(account) ?? home;
+    const time = preferred === home ? 'when idle' : decideFailbackTiming(demand, { home, preferred }, catalogs);
     if (time === 'at once') return { ...homes.homecoming(account, this.urgentWellMs(account)), isUrgent: true };
     if (time === 'when idle') return { ...homes.homecoming(account), isUrgent: false };
     return { go: false, reason: "the user's preferred node cannot run the unfinished work", isUrgent: false };
@@ -85,8 +85,8 @@ export class Moves {
   /** Whether a change at another node could make a move urgent, so that the home should ask again. */
   async mayBecomeUrgent(account: Account): Promise<boolean> {
     const { registry, demands, catalogs } = this.deps;
-    const gap = gapsFor(await demands.of(account.account), catalogs)(account.home);
-    return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(preferredHome(account) ?? '')));
+    const gap = createRequirementGapCounter(await demands.of(account.account), catalogs)(account.home);
+    return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(getPreferredHome(account) ?? '')));
   }
 
   /**
@@ -104,8 +104,8 @@ export class Moves {
    * Records tools that the user requested but the home lacks, unless the preferred node lacks them too.
    * @returns Whether the account should move now.
    */
-  async requested(account: Account, needs: readonly Fingerprint[]): Promise<boolean> {
-    const catalog = this.deps.catalogs.of(preferredHome(account) ?? account.home);
+  async requested(account: Account, needs: readonly RequirementFingerprint[]): Promise<boolean> {
+    const catalog = this.deps.catalogs.of(getPreferredHome(account) ?? account.home);
     const used = needs.filter((need) => catalog?.has(need) ?? true);
     if (used.length === 0) return false;
     await this.deps.demands.record({ account: account.account, used });
@@ -117,15 +117,15 @@ export class Moves {
    * Returns the tools and reference data that the account would lose if its home left now: undefined if none, or an
    * empty list if no node can accept the account.
    */
-  async lossOnLeaving(account: Account): Promise<Fingerprint[] | undefined> {
+  async lossOnLeaving(account: Account): Promise<RequirementFingerprint[] | undefined> {
     const { homes, demands, catalogs } = this.deps;
-    const { node } = nearest({ exclude: [account.home] }, await homes.candidates(account));
+    const { node } = chooseBestNode({ exclude: [account.home] }, await homes.candidates(account));
     const { open, recent } = await demands.of(account.account);
     const met = [...open, ...recent]
       .filter((need) => catalogs.of(account.home)?.has(need))
-      .slice(0, NEEDS_PER_CALL_MAX);
+      .slice(0, REQUIREMENTS_PER_CALL_MAX);
     if (node === undefined) return [];
-    const lost = Catalog.lacking(met)(catalogs.of(node));
+    const lost = CapabilityCatalog.lacking(met)(catalogs.of(node));
     return lost.length > 0 ? lost : undefined;
   }
 
@@ -133,12 +133,16 @@ export class Moves {
    * Looks for a better node other than the preferred one. With `takesPartial`, a node that lacks fewer requirements
    * qualifies even if it cannot run the next job.
    */
-  private async toThirdNode(account: Account, { open, next }: Demand, takesPartial: boolean): Promise<Move> {
+  private async toThirdNode(
+    account: Account,
+    { open, next }: AccountRequirements,
+    takesPartial: boolean,
+  ): Promise<AccountMoveDecision> {
     const { homes, registry, catalogs, clock } = this.deps;
-    const lacked = Catalog.lacking(open)(catalogs.of(account.home));
+    const lacked = CapabilityCatalog.lacking(open)(catalogs.of(account.home));
     // Return early if no node has any missing requirement: the home may poll for weeks, so avoid ranking the nodes.
     if (catalogs.uniqueTo(account.home, lacked).needs.length === lacked.length) return NO_BETTER_NODE;
-    const lacking = Catalog.lacking(next);
+    const lacking = CapabilityCatalog.lacking(next);
     const runsNext = (peer: string) => lacking(catalogs.of(peer)).length === 0;
     const runsAtHome = runsNext(account.home);
     const wellBefore = clock.monotonic() - this.urgentWellMs(account);
@@ -149,7 +153,7 @@ export class Moves {
       return (registry.get(peerId)?.wellSinceMs ?? Number.POSITIVE_INFINITY) <= wellBefore;
     });
     const home = registry.get(account.home);
-    const [best] = nearest({ client: home?.location, institution: home?.record.name }, better).ranked;
+    const [best] = chooseBestNode({ client: home?.location, institution: home?.record.name }, better).ranked;
     if (best === undefined) return NO_BETTER_NODE;
     return {
       go: true,

@@ -7,13 +7,13 @@
  * to the account. Otherwise the silent nodes get `massHoldMs` to return.
  */
 
-import { AWAY_HAND_OVER_MS } from '../../protocol/calls/handover.js';
+import { ABSENCE_HANDOVER_TIMEOUT_MS } from '../../protocol/calls/handover.js';
 import type { PeerState } from '../members/peer.js';
 import type { Presence } from '../members/presence.js';
-import { nearest, type RoutingNode, type RoutingQuestion } from '../members/routing.js';
-import type { Testimony } from '../members/witnesses.js';
+import { chooseBestNode, type NodeRoutingRequest, type RoutingNode } from '../members/routing.js';
+import type { IndirectProbeReports } from '../members/witnesses.js';
 
-export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude' | 'institution'> {
+export interface RehomeDecisionInput extends Omit<NodeRoutingRequest, 'home' | 'exclude' | 'institution'> {
   /** The current monotonic time. All times in this input are monotonic. */
   nowMs: number;
   home: {
@@ -29,7 +29,7 @@ export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude'
   /** All serving members, each with the time at which it became unreachable, if it has. */
   servers: readonly { peerId: string; lostAtMs?: number }[];
   /** Other nodes' reports on whether they can reach the home node; see witnesses.ts. */
-  witnesses: Testimony;
+  witnesses: IndirectProbeReports;
   /** Number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
   missing: number | undefined;
   self: { startedAtMs: number; loopLateMs: number };
@@ -59,7 +59,7 @@ const WITNESSES_MS = 250;
 /** Allowance for response latency: a leaving node starts its handover timer only when it receives the response. */
 const AWAY_ANSWER_MS = 5000;
 
-export function decideRehome(input: RehomeQuestion): RehomeDecision {
+export function decideRehome(input: RehomeDecisionInput): RehomeDecision {
   const { home, nowMs, self, thresholds } = input;
   const planned = home.state === 'drained' || home.state === 'revoked' || home.isAway === true;
   const awayMs = nowMs - (home.awaySinceMs ?? Number.NEGATIVE_INFINITY);
@@ -67,7 +67,7 @@ export function decideRehome(input: RehomeQuestion): RehomeDecision {
     home.isAway &&
     home.state === 'serving' &&
     home.presence === 'alive' &&
-    awayMs < AWAY_HAND_OVER_MS + AWAY_ANSWER_MS
+    awayMs < ABSENCE_HANDOVER_TIMEOUT_MS + AWAY_ANSWER_MS
   ) {
     // Let the home hand the account over: only it can transfer state outside the log, such as an upload in progress.
     return stay(`${home.name} is leaving temporarily and is handing over its accounts`, 0, true);
@@ -89,7 +89,7 @@ export function decideRehome(input: RehomeQuestion): RehomeDecision {
     if (delay !== undefined) return delay;
   }
   const { peerId } = home;
-  const route = nearest(
+  const route = chooseBestNode(
     { client: input.client, institution: home.name, exclude: [peerId], logEntries: input.logEntries },
     input.nodes,
   );
@@ -109,7 +109,7 @@ export function decideRehome(input: RehomeQuestion): RehomeDecision {
  * most `massHoldMs`.
  */
 function holdIfReachable(
-  { home, witnesses: { reach, awaited = [], isAsking }, thresholds }: RehomeQuestion,
+  { home, witnesses: { reach, awaited = [], isAsking }, thresholds }: RehomeDecisionInput,
   lostMs: number,
 ): RehomeDecision | undefined {
   if (isAsking) return stay(`other nodes are checking whether they can reach ${home.name}`, WITNESSES_MS);
@@ -130,7 +130,7 @@ function holdIfMassOutage({
   thresholds,
   witnesses,
   missing,
-}: RehomeQuestion): RehomeDecision | undefined {
+}: RehomeDecisionInput): RehomeDecision | undefined {
   const lost = servers.map((server) => server.lostAtMs).filter((lostAtMs) => lostAtMs !== undefined);
   const around = home.lostAtMs ?? nowMs;
   const together = lost.filter((lostAtMs) => Math.abs(lostAtMs - around) <= thresholds.massWindowMs);

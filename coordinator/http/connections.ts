@@ -1,12 +1,15 @@
-/** Connection limits of the network's HTTP server. Requests are limited separately by `ClientTurns`. */
+/** Connection limits of the network's HTTP server. Requests are limited separately by `ClientRequestLimiter`. */
 import type { Server, ServerOptions } from 'node:http';
-import { type Cidr, clientAddress, isAmong } from '../../protocol/runtime/addresses.js';
+import { type Cidr, isAddressInRanges, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { RoomLimits } from '../../protocol/runtime/http/connection-room.js';
-import { keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
+import type { HttpConnectionLimits } from '../../protocol/runtime/http/connection-limiter.js';
+import {
+  DEFAULT_HTTP_CONNECTION_LIMITS,
+  enforceConnectionLimits,
+} from '../../protocol/runtime/http/web-connections.js';
 import { KEEP_ALIVE_MS } from '../../protocol/runtime/p2p/listen.js';
 
-export interface ConnectionLimits extends RoomLimits {
+export interface ConnectionLimits extends HttpConnectionLimits {
   /** Time allowed for receiving the headers, from the start of the connection or of the next request. */
   headersTimeoutMs: number;
   /** How long an idle connection stays open between requests. */
@@ -14,7 +17,7 @@ export interface ConnectionLimits extends RoomLimits {
 }
 
 export const CONNECTION_LIMITS: ConnectionLimits = {
-  ...ROOM_LIMITS,
+  ...DEFAULT_HTTP_CONNECTION_LIMITS,
   headersTimeoutMs: 10_000,
   keepAliveMs: KEEP_ALIVE_MS,
 };
@@ -23,23 +26,23 @@ export const CONNECTION_LIMITS: ConnectionLimits = {
  * Returns the options for `createServer`. Node.js checks timeouts periodically, so a connection may outlive its timeout
  * by one interval.
  */
-export function serverOptions({ headersTimeoutMs }: ConnectionLimits): ServerOptions {
+export function getGatewayServerOptions({ headersTimeoutMs }: ConnectionLimits): ServerOptions {
   return { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: Math.ceil(headersTimeoutMs / 4) };
 }
 
 /** Applies the connection limits to a server. Call it before the server listens. */
-export function boundConnections(
+export function applyGatewayConnectionLimits(
   server: Server,
   limits: ConnectionLimits,
   trustedProxies: readonly Cidr[],
   clock?: Clock,
 ): void {
-  keepRoom(
+  enforceConnectionLimits(
     server,
     {
       clock,
-      isProxy: (address) => isAmong(address, trustedProxies),
-      clientBehind: (proxy, forwardedFor) => clientAddress(proxy, forwardedFor, trustedProxies),
+      isProxy: (address) => isAddressInRanges(address, trustedProxies),
+      clientBehind: (proxy, forwardedFor) => resolveClientAddress(proxy, forwardedFor, trustedProxies),
     },
     limits,
   );

@@ -9,8 +9,14 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type ForwardedFor, isSafe, type ProxyDeps, type ProxyOutcome, proxy } from '../../protocol/wire/http-proxy.js';
-import { KeptShare, SentBody } from '../../protocol/wire/sent-body.js';
+import {
+  type ForwardedFor,
+  isSafeToRetryRequest,
+  type ProxyDeps,
+  type ProxyOutcome,
+  proxyRequestToNode,
+} from '../../protocol/wire/http-proxy.js';
+import { ReplayableRequestBody, ReplayBufferBudget } from '../../protocol/wire/replayable-body.js';
 import { gatewayErrors } from '../errors.js';
 import type { Peer } from '../members/peer.js';
 
@@ -21,7 +27,7 @@ const ATTEMPTS_MAX = 3;
 
 type Failure = Exclude<ProxyOutcome, { kind: 'answered' }>;
 
-export interface Order {
+export interface RequestForwardingOptions {
   /** Candidate nodes, best first. Never empty. */
   nodes: readonly Peer[];
   /** Resolves the account's home again, returning undefined if no node serves it. Absent for anonymous requests. */
@@ -37,8 +43,8 @@ export interface Order {
   signal: AbortSignal;
 }
 
-export class Delivery {
-  private readonly share = new KeptShare();
+export class GatewayRequestForwarder {
+  private readonly share = new ReplayBufferBudget();
 
   constructor(private readonly deps: ProxyDeps & { clock: Clock; log: Logger }) {}
 
@@ -46,8 +52,8 @@ export class Delivery {
    * Proxies the request and returns the node that responded.
    * @throws `gateway/home-away`, `gateway/node-failed`, `tunnel/busy`, or the signal's reason
    */
-  async deliver(request: IncomingMessage, response: ServerResponse, plan: Order): Promise<Peer> {
-    const body = new SentBody(request, this.share);
+  async deliver(request: IncomingMessage, response: ServerResponse, plan: RequestForwardingOptions): Promise<Peer> {
+    const body = new ReplayableRequestBody(request, this.share);
     try {
       return await this.tryAll(request, response, body, plan);
     } finally {
@@ -55,7 +61,12 @@ export class Delivery {
     }
   }
 
-  private async tryAll(request: IncomingMessage, response: ServerResponse, body: SentBody, plan: Order): Promise<Peer> {
+  private async tryAll(
+    request: IncomingMessage,
+    response: ServerResponse,
+    body: ReplayableRequestBody,
+    plan: RequestForwardingOptions,
+  ): Promise<Peer> {
     const { homeAnew, takesWord, forwarded, signal } = plan;
     const [first, ...others] = plan.nodes;
     let node = first as Peer;
@@ -65,7 +76,7 @@ export class Delivery {
       const { peerId, name } = node.record;
       const holdMoved = homeAnew !== undefined && !(takesWord && isLate());
       const options = { extra: plan.headersFrom(node), holdMoved, body };
-      const outcome = await proxy(this.deps, request, response, { peerId, name }, forwarded, options);
+      const outcome = await proxyRequestToNode(this.deps, request, response, { peerId, name }, forwarded, options);
       if (outcome.kind === 'answered') return node;
       signal.throwIfAborted();
       if (outcome.kind !== 'moved') {
@@ -79,7 +90,7 @@ export class Delivery {
       }
       const mayRepeat =
         outcome.kind === 'broken'
-          ? isSafe(request) && attempts < ATTEMPTS_MAX
+          ? isSafeToRetryRequest(request) && attempts < ATTEMPTS_MAX
           : body.isWhole && !isBusy(outcome) && (!isLate() || (outcome.kind === 'moved' && takesWord));
       const next = mayRepeat ? (others.shift() ?? (await this.resolveHomeAgain(outcome, plan))) : undefined;
       signal.throwIfAborted();
@@ -88,7 +99,10 @@ export class Delivery {
     }
   }
 
-  private async resolveHomeAgain(outcome: Failure, { homeAnew, signal }: Order): Promise<Peer | undefined> {
+  private async resolveHomeAgain(
+    outcome: Failure,
+    { homeAnew, signal }: RequestForwardingOptions,
+  ): Promise<Peer | undefined> {
     if (homeAnew === undefined) return undefined;
     // Retry a broken connection immediately. After other failures, wait for the home to be decided.
     if (outcome.kind !== 'broken') await sleep(this.deps.clock, HOME_POLL_MS, signal);

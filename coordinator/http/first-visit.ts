@@ -1,12 +1,12 @@
 /** Decides whether an anonymous user gets the page that measures latency to nodes, and which nodes it measures. */
 import { hash } from 'node:crypto';
-import { timingPage, wantsTiming } from '../../protocol/runtime/http/timing-page.js';
+import { renderLatencyProbePage, shouldMeasureLatency } from '../../protocol/runtime/http/timing-page.js';
 import type { Homes } from '../homes/homes.js';
-import { chooseCandidates } from '../members/candidates.js';
-import { isFromTable, type Located } from '../members/location.js';
+import { chooseLatencyProbeNodes } from '../members/candidates.js';
+import { type GeolocationResult, isFromLocationTable } from '../members/location.js';
 import { isMixedContent } from '../members/redirects.js';
 import type { Registry } from '../members/registry.js';
-import type { RequestFacts } from './request-kind.js';
+import type { GatewayRequestInfo } from './request-kind.js';
 
 /**
  * Path that the gateway relays to a node's `HEALTH_PATH`, so that browsers can measure latency to nodes without a
@@ -21,29 +21,29 @@ export const HEALTH_PATH = '/healthz';
  */
 const SCRIPT_PATH = '/static/galaxy-node/follow.js';
 
-export interface FirstVisitDeps {
+export interface LatencyProbePagesDeps {
   homes: Pick<Homes, 'nearest'>;
   registry: Pick<Registry, 'get'>;
-  locate(address: string): Located;
+  locate(address: string): GeolocationResult;
   /** Whether the DB-IP location database is in use. Its licence requires an attribution link. */
   usesDbIp(): boolean;
 }
 
-export class FirstVisits {
+export class LatencyProbePages {
   constructor(
-    private readonly deps: FirstVisitDeps,
+    private readonly deps: LatencyProbePagesDeps,
     private readonly options: { networkUrl(): string },
   ) {}
 
   /** Returns the latency measurement page, or undefined if the user is routed without a measurement. */
-  pageFor(request: RequestFacts, client: string): ReturnType<typeof timingPage> | undefined {
-    if (!wantsTiming(request)) return undefined;
+  pageFor(request: GatewayRequestInfo, client: string): ReturnType<typeof renderLatencyProbePage> | undefined {
+    if (!shouldMeasureLatency(request)) return undefined;
     const { homes, registry, locate, usesDbIp } = this.deps;
     const located = locate(client);
     const { location } = located;
     const peers = homes.nearest(location).ranked.flatMap(({ peerId }) => registry.get(peerId) ?? []);
     // Skip the measurement if the operator has configured the locations of both the user and the nodes.
-    const isDecided = isFromTable(located) && peers.every((peer) => peer.location !== undefined);
+    const isDecided = isFromLocationTable(located) && peers.every((peer) => peer.location !== undefined);
     if (peers.length < 2 || isDecided) return undefined;
 
     const networkUrl = this.options.networkUrl();
@@ -53,7 +53,10 @@ export class FirstVisits {
       return { peerId, name, location, isRelayed, url };
     });
     const seed = hash('sha256', client, 'buffer').readUInt32BE();
-    const candidates = chooseCandidates(nodes, { isLocated: location !== undefined, seed });
-    return timingPage(request.url, candidates, { isSecure: networkUrl.startsWith('https:'), creditsDbIp: usesDbIp() });
+    const candidates = chooseLatencyProbeNodes(nodes, { isLocated: location !== undefined, seed });
+    return renderLatencyProbePage(request.url, candidates, {
+      isSecure: networkUrl.startsWith('https:'),
+      creditsDbIp: usesDbIp(),
+    });
   }
 }

@@ -7,42 +7,54 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ProxyRules } from '../../protocol/placement/proxies.js';
-import { type Cidr, clientAddress } from '../../protocol/runtime/addresses.js';
+import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
-  parseTimings,
-  splitTimings,
-  TIMINGS_COOKIE,
-  type Timings,
-  timingsCookie,
+  formatLatencyCookie,
+  NODE_LATENCY_COOKIE,
+  type NodeLatencies,
+  parseNodeLatencies,
+  splitLatencyReportFromUrl,
 } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { HAND_OFF_PATH, openWayBack } from '../../protocol/trust/way-back.js';
-import { type ProxyDeps, tunnelPeerOf } from '../../protocol/wire/http-proxy.js';
+import { SIGN_IN_HAND_OFF_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
+import { getTunnelPeer, type ProxyDeps } from '../../protocol/wire/http-proxy.js';
 import type { Account, Directory } from '../directory/directory.js';
 import type { Sessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
-import type { Homes, Resolved } from '../homes/homes.js';
+import type { Homes, ResolvedHome } from '../homes/homes.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import type { Ways } from '../watch/ways.js';
-import { refusalOf, sendRefusal, writeRefusal } from './answers.js';
-import { ClientTurns } from './client-turns.js';
-import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
-import { type FirstVisits, HEALTH_PATH, PING_PATH } from './first-visit.js';
-import { goneSignal } from './gone.js';
-import { MovesAsked } from './moves-asked.js';
-import { relayedClient, requireDeliverable, requireProxy } from './relayed.js';
-import { apiKeyOf, kindOf, pathOf, queryOf, type RequestFacts, safeTarget } from './request-kind.js';
-import { byCookie, NodeSessions, type Whose, whose } from './whose.js';
+import type { TrafficFlowCounter } from '../watch/traffic-flows.js';
+import {
+  type GatewayCallerIdentity,
+  identifyCallerByCookie,
+  identifyGatewayCaller,
+  NodeSessionCookieResolver,
+} from './caller-identity.js';
+import { ClientRequestLimiter } from './client-limiter.js';
+import { GatewayRequestForwarder, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
+import { getClientDisconnectSignal } from './disconnect-signal.js';
+import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
+import { HEALTH_PATH, type LatencyProbePages, PING_PATH } from './first-visit.js';
+import { AccountMoveRateLimiter } from './move-rate-limiter.js';
+import { enforceEntranceRestrictions, getRelayedClientAddress, requireApprovedProxy } from './relayed.js';
+import {
+  classifyGatewayRequest,
+  extractApiKey,
+  type GatewayRequestInfo,
+  getUrlPath,
+  getUrlQuery,
+  validateRedirectTarget,
+} from './request-kind.js';
 
 export const NETWORK_COOKIE = 'galaxy_network';
 export const AFFINITY_COOKIE = 'galaxy_network_node';
 const SESSION_COOKIE = 'galaxysession';
-export const ENTER_PATH = '/galaxy-node/enter';
+export const NODE_SIGN_IN_PATH = '/galaxy-node/enter';
 
 export interface GatewayDeps extends ProxyDeps {
   sessions: Sessions;
@@ -54,9 +66,9 @@ export interface GatewayDeps extends ProxyDeps {
   /** Returns the geographic location of a client's IP address. */
   locate: (address: string) => LatLon | undefined;
   /** Provides the latency measurement page. If omitted, browsers do not measure the nodes. */
-  firstVisits?: Pick<FirstVisits, 'pageFor'> | undefined;
+  firstVisits?: Pick<LatencyProbePages, 'pageFor'> | undefined;
   /** Records traffic flows from users to nodes, for the dashboard's map. */
-  ways?: Pick<Ways, 'add'>;
+  ways?: Pick<TrafficFlowCounter, 'add'>;
   clock: Clock;
   log: Logger;
 }
@@ -67,40 +79,40 @@ export interface GatewayOptions {
   streamsPerClientMax: number;
 }
 
-interface RequestContext extends Whose {
-  facts: RequestFacts;
+interface RequestContext extends GatewayCallerIdentity {
+  facts: GatewayRequestInfo;
   client: string;
   location: LatLon | undefined;
   /** Whether the user has only a node's session cookie. No ticket can then be issued, so page loads are proxied too. */
   hasOnlySession?: boolean;
-  timings: Timings;
+  timings: NodeLatencies;
   /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
 
 export class Gateway {
-  private readonly clientLimiter: ClientTurns;
-  private readonly moves: MovesAsked;
-  private readonly delivery: Delivery;
-  private readonly nodeSessions: NodeSessions;
+  private readonly clientLimiter: ClientRequestLimiter;
+  private readonly moves: AccountMoveRateLimiter;
+  private readonly delivery: GatewayRequestForwarder;
+  private readonly nodeSessions: NodeSessionCookieResolver;
 
   constructor(
     private readonly deps: GatewayDeps,
     private readonly options: GatewayOptions,
   ) {
-    this.clientLimiter = new ClientTurns(deps, options);
-    this.moves = new MovesAsked(deps);
-    this.delivery = new Delivery(deps);
-    this.nodeSessions = new NodeSessions(deps);
+    this.clientLimiter = new ClientRequestLimiter(deps, options);
+    this.moves = new AccountMoveRateLimiter(deps);
+    this.delivery = new GatewayRequestForwarder(deps);
+    this.nodeSessions = new NodeSessionCookieResolver(deps);
   }
 
   /** Handles every path that the coordinator does not serve itself. */
   async serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
-    const facts: RequestFacts = { method: request.method, url: request.raw.url ?? '/', headers: request.headers };
-    const isPage = kindOf(facts) === 'page';
+    const facts: GatewayRequestInfo = { method: request.method, url: request.raw.url ?? '/', headers: request.headers };
+    const isPage = classifyGatewayRequest(facts) === 'page';
     const client = this.clientOf(request);
     let release: (() => void) | undefined;
-    const gone = goneSignal(request.raw.socket);
+    const gone = getClientDisconnectSignal(request.raw.socket);
     try {
       release = await this.clientLimiter.take(client, gone);
       const visit: RequestContext = {
@@ -108,18 +120,19 @@ export class Gateway {
         client,
         location: this.deps.locate(client),
         timings: timingsOf(request),
-        ...(await whose(this.deps, facts, request.cookies[NETWORK_COOKIE])),
+        ...(await identifyGatewayCaller(this.deps, facts, request.cookies[NETWORK_COOKIE])),
         signal: gone,
       };
-      const isEntering = pathOf(facts.url) === ENTER_PATH || pathOf(facts.url) === HAND_OFF_PATH;
-      if (visit.account === undefined && !isEntering && apiKeyOf(facts) === undefined) {
+      const isEntering = getUrlPath(facts.url) === NODE_SIGN_IN_PATH || getUrlPath(facts.url) === SIGN_IN_HAND_OFF_PATH;
+      if (visit.account === undefined && !isEntering && extractApiKey(facts) === undefined) {
         visit.account = await this.nodeSessions.account(request.cookies[SESSION_COOKIE]);
         visit.hasOnlySession = visit.account !== undefined;
       }
-      requireProxy(this.deps, request.raw, visit.account);
+      requireApprovedProxy(this.deps, request.raw, visit.account);
       if (isEntering) await this.enter(request, reply, visit);
-      else if (pathOf(facts.url) === PING_PATH) await this.ping(request, reply, visit);
-      else if (isPage && !visit.hasOnlySession) await this.page(request, reply, visit, splitTimings(facts.url).url);
+      else if (getUrlPath(facts.url) === PING_PATH) await this.ping(request, reply, visit);
+      else if (isPage && !visit.hasOnlySession)
+        await this.page(request, reply, visit, splitLatencyReportFromUrl(facts.url).url);
       else await this.proxyRequest(request, reply, visit);
     } catch (error) {
       if (gone.aborted) reply.hijack();
@@ -154,12 +167,12 @@ export class Gateway {
     const { url, node } = this.parseReturnToken(back);
     reply.header('set-cookie', cookie);
     const base = url === this.options.networkUrl().replace(/\/$/, '') ? '' : url;
-    redirect(reply, `${base}${HAND_OFF_PATH}?${new URLSearchParams({ node, state: stateHash, to })}`);
+    redirect(reply, `${base}${SIGN_IN_HAND_OFF_PATH}?${new URLSearchParams({ node, state: stateHash, to })}`);
   }
 
   private parseReturnToken(back: string): { url: string; node: string } {
     try {
-      const way = openWayBack(back, this.deps.clock.now());
+      const way = verifyReturnUrlToken(back, this.deps.clock.now());
       const peer = this.deps.registry.get(way.node);
       if (peer !== undefined && peer.record.state !== 'revoked') return way;
     } catch (cause) {
@@ -221,8 +234,8 @@ export class Gateway {
     if (!isDomainError(error)) log.error({ request, err: error }, 'gateway request failed');
     else log.info({ request, code: error.code, reason: error.message }, 'could not serve a gateway request');
     if (reply.raw.headersSent) reply.raw.destroy();
-    else if (reply.sent) writeRefusal(reply.raw, refusalOf(error, retryAfterMs));
-    else sendRefusal(reply, refusalOf(error, retryAfterMs), asPage);
+    else if (reply.sent) writeGatewayError(reply.raw, toGatewayErrorResponse(error, retryAfterMs));
+    else sendGatewayError(reply, toGatewayErrorResponse(error, retryAfterMs), asPage);
   }
 
   private async page(request: FastifyRequest, reply: FastifyReply, visit: RequestContext, to: string): Promise<void> {
@@ -246,8 +259,8 @@ export class Gateway {
       reply.headers(timing.headers).header('x-galaxy-node', 'coordinator').send(timing.body);
       return;
     }
-    const { url, reported } = splitTimings(visit.facts.url);
-    if (reported !== undefined) reply.header('set-cookie', timingsCookie(visit.timings, this.isSecure()));
+    const { url, reported } = splitLatencyReportFromUrl(visit.facts.url);
+    if (reported !== undefined) reply.header('set-cookie', formatLatencyCookie(visit.timings, this.isSecure()));
     const node = affinity ?? this.nearest(visit);
     if (node === undefined) throw gatewayErrors('no-node');
     if (node.url.verified) {
@@ -256,7 +269,7 @@ export class Gateway {
       return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
     }
     // A browser that refuses cookies keeps the timings in its URL, because the plain URL would have it measure again, endlessly.
-    const canDropTimings = reported !== undefined && request.cookies[TIMINGS_COOKIE] !== undefined;
+    const canDropTimings = reported !== undefined && request.cookies[NODE_LATENCY_COOKIE] !== undefined;
     if (to !== url || canDropTimings) return redirect(reply, to);
     request.raw.url = url;
     return this.proxyRequest(request, reply, visit);
@@ -270,7 +283,7 @@ export class Gateway {
   ): Promise<void> {
     if (facts.method !== 'HEAD')
       throw gatewayErrors('bad-parameter', { parameter: 'The method', reason: 'must be HEAD' });
-    const node = this.deps.registry.get(queryOf(facts.url).get('node') ?? '');
+    const node = this.deps.registry.get(getUrlQuery(facts.url).get('node') ?? '');
     if (!node?.routable) throw gatewayErrors('no-node');
     request.raw.url = HEALTH_PATH;
     request.raw.headers = { host: request.headers.host };
@@ -288,7 +301,7 @@ export class Gateway {
     const { protocol, host } = new URL(this.options.networkUrl());
     return {
       client,
-      entrance: tunnelPeerOf(request.raw),
+      entrance: getTunnelPeer(request.raw),
       proto: protocol.slice(0, -1),
       host: request.headers.host ?? host,
     };
@@ -296,7 +309,7 @@ export class Gateway {
 
   /** Proxies the sign-in routes of a node that has no public URL of its own. */
   private async enter(request: FastifyRequest, reply: FastifyReply, visit: RequestContext): Promise<void> {
-    const node = this.deps.registry.get(queryOf(visit.facts.url).get('node') ?? '');
+    const node = this.deps.registry.get(getUrlQuery(visit.facts.url).get('node') ?? '');
     if (node === undefined || !node.routable) return redirect(reply, '/network/go');
     await this.attempt(request, reply, visit, [node], true);
   }
@@ -324,16 +337,18 @@ export class Gateway {
     sticky: boolean,
   ): Promise<void> {
     const { account, client, facts, signal } = visit;
-    requireDeliverable(this.deps, request.raw, account);
+    enforceEntranceRestrictions(this.deps, request.raw, account);
     const near = sticky ? this.affinity(request)?.record.peerId : undefined;
     reply.hijack();
     const node = await this.delivery.deliver(request.raw, reply.raw, {
       nodes,
       ...(account === undefined ? {} : { homeAnew: () => this.resolveHomeAgain(visit, account) }),
-      takesWord: apiKeyOf(facts) === undefined,
+      takesWord: extractApiKey(facts) === undefined,
       forwarded: this.forwarded(request, client),
       headersFrom: ({ record: { peerId } }): Record<string, string> =>
-        sticky && near !== peerId ? { 'set-cookie': cookie(AFFINITY_COOKIE, peerId, this.isSecure()) } : {},
+        sticky && near !== peerId
+          ? { 'set-cookie': formatGatewayCookie(AFFINITY_COOKIE, peerId, this.isSecure()) }
+          : {},
       signal,
     });
     const passed = { request: request.id, method: facts.method, url: facts.url, status: reply.raw.statusCode };
@@ -348,7 +363,7 @@ export class Gateway {
     return (await this.home(visit)).home;
   }
 
-  private rejectHomeUnavailable(reply: FastifyReply, resolved: Resolved, asPage: boolean): void {
+  private rejectHomeUnavailable(reply: FastifyReply, resolved: ResolvedHome, asPage: boolean): void {
     const error = gatewayErrors(resolved.isForbidden ? 'no-allowed-home' : 'home-away', {
       reason: resolved.hold ?? resolved.reasons[0] ?? 'the reason is unknown',
     });
@@ -356,7 +371,7 @@ export class Gateway {
   }
 
   /** Resolves the account's home, waiting up to `HOME_WAIT_MS` for one to become available. */
-  private async home(visit: RequestContext): Promise<Resolved> {
+  private async home(visit: RequestContext): Promise<ResolvedHome> {
     const { clock } = this.deps;
     const until = clock.monotonic() + HOME_WAIT_MS;
     let account = visit.account as Account;
@@ -371,7 +386,7 @@ export class Gateway {
   }
 
   /** Resolves the home once. Moves triggered by unauthenticated callers are rate-limited. */
-  private resolve(visit: RequestContext, account: Account): Promise<Resolved> {
+  private resolve(visit: RequestContext, account: Account): Promise<ResolvedHome> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
   }
@@ -395,7 +410,7 @@ export class Gateway {
       client,
       location: this.deps.locate(client),
       timings: timingsOf(request),
-      ...(await byCookie(this.deps, request.cookies[NETWORK_COOKIE])),
+      ...(await identifyCallerByCookie(this.deps, request.cookies[NETWORK_COOKIE])),
       signal,
     };
   }
@@ -403,8 +418,8 @@ export class Gateway {
   private clientOf(request: FastifyRequest): string {
     const remote = request.raw.socket.remoteAddress ?? '';
     return (
-      relayedClient(this.deps, request.raw) ??
-      clientAddress(remote, request.headers['x-forwarded-for'], this.options.trustedProxies)
+      getRelayedClientAddress(this.deps, request.raw) ??
+      resolveClientAddress(remote, request.headers['x-forwarded-for'], this.options.trustedProxies)
     );
   }
 
@@ -413,14 +428,16 @@ export class Gateway {
   }
 }
 
-function timingsOf(request: FastifyRequest): Timings {
-  return parseTimings(splitTimings(request.raw.url ?? '/').reported ?? request.cookies[TIMINGS_COOKIE]);
+function timingsOf(request: FastifyRequest): NodeLatencies {
+  return parseNodeLatencies(
+    splitLatencyReportFromUrl(request.raw.url ?? '/').reported ?? request.cookies[NODE_LATENCY_COOKIE],
+  );
 }
 
 /** Returns a node's sign-in URL: on its public URL if that is verified, otherwise on the network's address. */
 function enterUrl(node: Peer, to: string): string {
   const base = node.url.verified ? (node.record.publicUrl?.replace(/\/$/, '') ?? '') : '';
-  return `${base}${ENTER_PATH}?node=${node.record.peerId}&to=${encodeURIComponent(safeTarget(to) ?? '/')}`;
+  return `${base}${NODE_SIGN_IN_PATH}?node=${node.record.peerId}&to=${encodeURIComponent(validateRedirectTarget(to) ?? '/')}`;
 }
 
 /**
@@ -437,7 +454,13 @@ export function redirect(reply: FastifyReply, to: string): void {
     .send();
 }
 
-export function cookie(name: string, value: string, secure: boolean, maxAgeSeconds?: number, path = '/'): string {
+export function formatGatewayCookie(
+  name: string,
+  value: string,
+  secure: boolean,
+  maxAgeSeconds?: number,
+  path = '/',
+): string {
   const age = maxAgeSeconds === undefined ? '' : `; Max-Age=${maxAgeSeconds}`;
   return `${name}=${value}; Path=${path}; HttpOnly; SameSite=Lax${age}${secure ? '; Secure' : ''}`;
 }

@@ -1,8 +1,8 @@
-/** The checks for requests that a node relays to the network's address through the tunnel. See docs/protocol/entrances.md. */
+/** The checks for requests that a node relays to the network's address through the tunnel. See docs/design/protocol/entrances.md. */
 import type { IncomingMessage } from 'node:http';
 import { entranceErrors, type ProxyRules } from '../../protocol/placement/proxies.js';
 import { parseAddress } from '../../protocol/runtime/addresses.js';
-import { tunnelPeerOf } from '../../protocol/wire/http-proxy.js';
+import { getTunnelPeer } from '../../protocol/wire/http-proxy.js';
 import type { Account } from '../directory/directory.js';
 import type { Registry } from '../members/registry.js';
 
@@ -15,8 +15,8 @@ export interface RelayDeps {
  * Returns the client address of a relayed request. Only approved entrances are trusted to state it; all clients of any
  * other node count as one.
  */
-export function relayedClient({ proxies }: RelayDeps, request: IncomingMessage): string | undefined {
-  const peer = tunnelPeerOf(request);
+export function getRelayedClientAddress({ proxies }: RelayDeps, request: IncomingMessage): string | undefined {
+  const peer = getTunnelPeer(request);
   if (peer === undefined) return undefined;
   const stated = String(request.headers['x-forwarded-for']);
   return proxies?.isEntrance(peer) && parseAddress(stated) !== undefined ? stated : peer;
@@ -26,8 +26,12 @@ export function relayedClient({ proxies }: RelayDeps, request: IncomingMessage):
  * Checks that the relaying node, if any, may proxy requests for this account.
  * @throws `entrance/not-approved`
  */
-export function requireProxy({ proxies, registry }: RelayDeps, request: IncomingMessage, account?: Account): void {
-  const peer = tunnelPeerOf(request);
+export function requireApprovedProxy(
+  { proxies, registry }: RelayDeps,
+  request: IncomingMessage,
+  account?: Account,
+): void {
+  const peer = getTunnelPeer(request);
   if (peer === undefined || proxies?.isProxyFor(account, peer)) return;
   throw entranceErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
 }
@@ -36,10 +40,14 @@ export function requireProxy({ proxies, registry }: RelayDeps, request: Incoming
  * Enforces the entrance restrictions before a request is proxied, because older home nodes do not check them.
  * @throws `entrance/interactive-tool`, `entrance/forbidden`
  */
-export function requireDeliverable({ proxies, registry }: RelayDeps, request: IncomingMessage, account?: Account) {
+export function enforceEntranceRestrictions(
+  { proxies, registry }: RelayDeps,
+  request: IncomingMessage,
+  account?: Account,
+) {
   if (proxies === undefined) return;
   if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances) throw entranceErrors('interactive-tool');
-  const peer = tunnelPeerOf(request);
+  const peer = getTunnelPeer(request);
   if (peer === undefined || account === undefined) return;
   const rejection = proxies.refusal(account, peer, registry.get(account.home)?.record.publicUrl);
   if (rejection !== undefined) throw rejection;

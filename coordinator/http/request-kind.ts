@@ -5,9 +5,9 @@
 
 import { hash } from 'node:crypto';
 import { hasControlCharacters } from '../../protocol/runtime/text/text.js';
-import { isSafe } from '../../protocol/wire/http-proxy.js';
+import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 
-export interface RequestFacts {
+export interface GatewayRequestInfo {
   method: string;
   /** The raw path and query string. */
   url: string;
@@ -17,33 +17,33 @@ export interface RequestFacts {
 export type RequestKind = 'page' | 'program';
 
 /** Classifies a request: `page` for a browser's top-level GET or HEAD of HTML outside the API, otherwise `program`. */
-export function kindOf({ method, url, headers }: RequestFacts): RequestKind {
-  if (!isSafe({ method, headers })) return 'program';
-  if (pathOf(url).startsWith('/api/') || apiKeyOf({ method, url, headers }) !== undefined) return 'program';
+export function classifyGatewayRequest({ method, url, headers }: GatewayRequestInfo): RequestKind {
+  if (!isSafeToRetryRequest({ method, headers })) return 'program';
+  if (getUrlPath(url).startsWith('/api/') || extractApiKey({ method, url, headers }) !== undefined) return 'program';
   const destination = firstValue(headers['sec-fetch-dest']);
   if (destination !== undefined && destination !== 'document') return 'program';
   return (firstValue(headers.accept) ?? '').includes('text/html') ? 'page' : 'program';
 }
 
-export function pathOf(url: string): string {
+export function getUrlPath(url: string): string {
   return url.split('?')[0] as string;
 }
 
-export function queryOf(url: string): URLSearchParams {
+export function getUrlQuery(url: string): URLSearchParams {
   return new URLSearchParams(url.split('?').slice(1).join('?'));
 }
 
 /** Returns the request's API key. As in Galaxy, the `x-api-key` header takes precedence over `?key=`. */
-export function apiKeyOf({ url, headers }: RequestFacts): string | undefined {
+export function extractApiKey({ url, headers }: GatewayRequestInfo): string | undefined {
   const header = firstValue(headers['x-api-key']);
   if (header !== undefined && header !== '') return header.slice(0, 512);
-  const key = queryOf(url).get('key');
+  const key = getUrlQuery(url).get('key');
   return key === null || key === '' ? undefined : key.slice(0, 512);
 }
 
 /** Returns the login name from HTTP Basic credentials, which Galaxy accepts only at `authenticate/baseauth`. */
-export function basicLoginOf({ url, headers }: RequestFacts): string | undefined {
-  if (!pathOf(url).endsWith('/authenticate/baseauth')) return undefined;
+export function getBasicAuthLogin({ url, headers }: GatewayRequestInfo): string | undefined {
+  if (!getUrlPath(url).endsWith('/authenticate/baseauth')) return undefined;
   // BioBlend sends the credentials without naming the scheme.
   const match = /^(?:Basic )?([A-Za-z0-9+/=]{1,2048})$/i.exec(firstValue(headers.authorization) ?? '');
   if (!match) return undefined;
@@ -56,18 +56,18 @@ export function basicLoginOf({ url, headers }: RequestFacts): string | undefined
 /**
  * Returns the account id with which a user's API key begins. Undefined for other formats, such as a node's master key.
  */
-export function accountOfKey(key: string): string | undefined {
+export function getAccountIdFromApiKey(key: string): string | undefined {
   return /^[0-9a-f]{48}$/.test(key) ? key.slice(0, 16) : undefined;
 }
 
-export function keyHash(key: string): string {
+export function computeApiKeyHash(key: string): string {
   return hash('sha256', key);
 }
 
 /**
  * Validates a `to=` redirect target. Returns it if it is a local path, and undefined if it could lead to another site.
  */
-export function safeTarget(to: string | null | undefined): string | undefined {
+export function validateRedirectTarget(to: string | null | undefined): string | undefined {
   if (to === null || to === undefined || to === '') return '/';
   // Browsers read '//host' and '/\host' as another site, and drop tabs and line breaks while reading.
   if (to.length > 2048 || !/^\/(?![/\\])[^ \\]*$/.test(to) || hasControlCharacters(to)) return undefined;

@@ -8,32 +8,37 @@ import type { Server } from 'node:http';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { MonitorDoor } from '../../protocol/ops/monitor/monitor.js';
+import type { MonitorHttpHooks } from '../../protocol/ops/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
-import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
-import { loadShedding } from '../../protocol/runtime/http/load-shedding.js';
-import { REQUEST_ID_HEADER, settleRequestId } from '../../protocol/runtime/http/request-id.js';
-import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
-import { BACKLOG } from '../../protocol/runtime/http/web-connections.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { splitHostPort, webListenError } from '../../protocol/runtime/p2p/listen.js';
+import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
+import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
+import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
+import { ensureRequestId, REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
+import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
+import { TCP_LISTEN_BACKLOG } from '../../protocol/runtime/http/web-connections.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { check } from '../../protocol/runtime/text/schema-words.js';
+import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import type { Sessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
 import type { Registry } from '../members/registry.js';
-import { boundConnections, CONNECTION_LIMITS, type ConnectionLimits, serverOptions } from './connections.js';
-import { cookie, type Gateway, NETWORK_COOKIE, redirect } from './gateway.js';
+import {
+  applyGatewayConnectionLimits,
+  CONNECTION_LIMITS,
+  type ConnectionLimits,
+  getGatewayServerOptions,
+} from './connections.js';
+import { formatGatewayCookie, type Gateway, NETWORK_COOKIE, redirect } from './gateway.js';
 import { installMonitor } from './monitor.js';
-import { type RelayDeps, requireProxy } from './relayed.js';
-import { safeTarget } from './request-kind.js';
+import { type RelayDeps, requireApprovedProxy } from './relayed.js';
+import { validateRedirectTarget } from './request-kind.js';
 
-export interface HttpDeps {
+export interface CoordinatorHttpServerDeps {
   gateway: Gateway;
   /** Answers /healthz, /readyz and /metrics. */
-  monitor?: MonitorDoor | undefined;
+  monitor?: MonitorHttpHooks | undefined;
   sessions: Sessions;
   registry: Registry;
   proxies?: RelayDeps['proxies'];
@@ -45,7 +50,7 @@ export interface HttpDeps {
   pages: (app: FastifyInstance) => void;
 }
 
-export interface HttpOptions {
+export interface CoordinatorHttpServerOptions {
   /** The listen address, as HOST:PORT. */
   listen: string;
   trustedProxies: readonly Cidr[];
@@ -80,14 +85,17 @@ const homeQuery = z.object({
     .optional(),
 });
 
-export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>): FastifyInstance {
+export function buildCoordinatorHttpApp(
+  deps: CoordinatorHttpServerDeps,
+  options: Omit<CoordinatorHttpServerOptions, 'listen'>,
+): FastifyInstance {
   const { gateway, sessions } = deps;
   const limits = options.limits ?? CONNECTION_LIMITS;
   const app = fastify({
     // No access log: the gateway logs failures, and the nodes log individual requests.
     logger: false,
     requestIdHeader: false,
-    genReqId: ({ headers }) => settleRequestId(headers, deps.random),
+    genReqId: ({ headers }) => ensureRequestId(headers, deps.random),
     forceCloseConnections: true,
     return503OnClosing: false,
     routerOptions: { maxParamLength: 4096 },
@@ -95,13 +103,13 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
     connectionTimeout: 0,
     requestTimeout: 0,
     keepAliveTimeout: limits.keepAliveMs,
-    http: serverOptions(limits),
-    clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, deps.clock),
+    http: getGatewayServerOptions(limits),
+    clientErrorHandler: (error, socket) => rejectMalformedRequest(error, socket, deps.clock),
   });
-  boundConnections(app.server, limits, options.trustedProxies, deps.clock);
+  applyGatewayConnectionLimits(app.server, limits, options.trustedProxies, deps.clock);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
-  app.addHook('onSend', addDefaultPolicy);
+  app.addHook('onSend', addDefaultCspHeader);
   if (deps.monitor) installMonitor(app, deps.monitor);
   app.register(cookiePlugin);
 
@@ -121,19 +129,22 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
         back,
         stateHash(fresh),
         next,
-        cookie(STATE_COOKIE, fresh, gateway.isSecure(), STATE_SECONDS, STATE_PATH),
+        formatGatewayCookie(STATE_COOKIE, fresh, gateway.isSecure(), STATE_SECONDS, STATE_PATH),
       );
       return reply;
     }
     if (token === undefined || value === undefined || state !== stateHash(value)) throw gatewayErrors('other-browser');
     const accepted = await sessions.acceptHandOff(token);
-    reply.header('set-cookie', cookie(NETWORK_COOKIE, accepted.cookie, gateway.isSecure(), accepted.maxAgeSeconds));
+    reply.header(
+      'set-cookie',
+      formatGatewayCookie(NETWORK_COOKIE, accepted.cookie, gateway.isSecure(), accepted.maxAgeSeconds),
+    );
     redirect(reply, `/network/go?to=${encodeURIComponent(next)}`);
     return reply;
   });
   app.get('/network/signed-out', async (request, reply) => {
     const next = target(parse(goQuery, request.query).to);
-    reply.header('set-cookie', cookie(NETWORK_COOKIE, '', gateway.isSecure(), 0));
+    reply.header('set-cookie', formatGatewayCookie(NETWORK_COOKIE, '', gateway.isSecure(), 0));
     redirect(reply, next);
     return reply;
   });
@@ -159,27 +170,27 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   });
   app.all('/*', (request, reply) => gateway.serve(request, reply));
   app.addHook('onRequest', async (request, reply) => {
-    readRestOfBody(request.raw, reply.raw, deps.clock);
+    discardBodyAfterResponse(request.raw, reply.raw, deps.clock);
     // Set the header on the raw response, because the proxy bypasses Fastify's reply.
     reply.raw.setHeader(REQUEST_ID_HEADER, request.id);
     // Check the relaying node for the coordinator's own routes. The gateway does so for the rest, once it knows the
     // account.
-    if (request.routeOptions.url !== '/*') requireProxy(deps, request.raw);
+    if (request.routeOptions.url !== '/*') requireApprovedProxy(deps, request.raw);
   });
-  const shedding = loadShedding();
+  const shedding = createLoadSheddingHooks();
   app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);
   return app;
 }
 
-export class HttpDoor implements Part {
+export class CoordinatorHttpServer implements LifecycleService {
   private readonly app: FastifyInstance;
   private url: string | undefined;
 
   constructor(
-    deps: HttpDeps,
-    private readonly options: HttpOptions,
+    deps: CoordinatorHttpServerDeps,
+    private readonly options: CoordinatorHttpServerOptions,
   ) {
-    this.app = buildHttp(deps, options);
+    this.app = buildCoordinatorHttpApp(deps, options);
   }
 
   /** The underlying HTTP server, which also serves the requests that nodes relay. */
@@ -198,9 +209,11 @@ export class HttpDoor implements Part {
    */
   async start(): Promise<void> {
     const { listen } = this.options;
-    this.url = await this.app.listen({ ...splitHostPort(listen), backlog: BACKLOG }).catch((cause: unknown) => {
-      throw webListenError(cause, listen);
-    });
+    this.url = await this.app
+      .listen({ ...splitHostPort(listen), backlog: TCP_LISTEN_BACKLOG })
+      .catch((cause: unknown) => {
+        throw toHttpListenError(cause, listen);
+      });
   }
 
   async stop(): Promise<void> {
@@ -226,13 +239,13 @@ function stateHash(value: string): string {
 }
 
 function target(to: string | undefined): string {
-  const safe = safeTarget(to);
+  const safe = validateRedirectTarget(to);
   if (safe === undefined) throw gatewayErrors('bad-target');
   return safe;
 }
 
 function parse<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
-  const { data, problem } = check(schema, value);
+  const { data, problem } = validateWithSchema(schema, value);
   if (problem === undefined) return data;
   throw gatewayErrors('bad-parameter', { parameter: problem.path || 'The query', reason: problem.reason });
 }

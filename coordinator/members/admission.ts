@@ -6,9 +6,9 @@
  * far in it. Only a new store id, set by `rejoin`, resets this check.
  */
 import type { ErrorData } from '../../protocol/runtime/errors.js';
-import { goesOnFrom, type Start } from '../../protocol/runtime/store/lineage.js';
+import { continuesFromStart, type ProcessStartMarker } from '../../protocol/runtime/store/lineage.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
-import { type MemberVersion, versionRefusal } from './versions.js';
+import { findVersionIncompatibility, type MemberVersion } from './versions.js';
 
 export interface AdmissionRequest {
   peerId: string;
@@ -16,7 +16,7 @@ export interface AdmissionRequest {
   bootNonce: string;
   storeId: string;
   /** The data folder's history of process starts. Older versions omit it. */
-  starts?: readonly Start[] | undefined;
+  starts?: readonly ProcessStartMarker[] | undefined;
   /** The node's wall-clock time when it sent the request. */
   nowMs: number;
   version: string;
@@ -24,7 +24,7 @@ export interface AdmissionRequest {
   oldest?: string | undefined;
 }
 
-export interface LastStart {
+export interface LastRegisteredBoot {
   boot: number;
   bootNonce: string;
   storeId: string;
@@ -36,7 +36,7 @@ export interface AdmissionRecord {
   revoked: boolean;
   credentialExpiresAtMs: number;
   /** The node's last admitted process start. Undefined if it has never registered. */
-  last?: LastStart;
+  last?: LastRegisteredBoot;
   /** Whether a registration with this PeerId is open and has sent a recent heartbeat. */
   live: boolean;
   /** Whether the node's public URL has been verified. */
@@ -70,7 +70,7 @@ export type AdmissionCode =
   | 'member-version'
   | 'no-reachable-url';
 
-export type Admission =
+export type NodeAdmissionDecision =
   | {
       admitted: true;
       /** Whether the same process has reconnected. Its previous registration is replaced. */
@@ -81,11 +81,11 @@ export type Admission =
     }
   | { admitted: false; code: AdmissionCode; data: ErrorData; reasons: string[] };
 
-export function admit(
+export function decideNodeAdmission(
   request: AdmissionRequest,
   record: AdmissionRecord | undefined,
   rules: AdmissionRules,
-): Admission {
+): NodeAdmissionDecision {
   if (record === undefined) return reject('not-a-member', {}, 'no credential was issued to this PeerId');
   if (record.revoked) return reject('revoked', {}, 'its credential was revoked');
   if (rules.nowMs > record.credentialExpiresAtMs + rules.graceMs) {
@@ -93,7 +93,7 @@ export function admit(
     return reject('credential-expired', { expired }, `its credential expired on ${expired}`);
   }
   const own = { version: rules.version ?? request.version, oldest: rules.versionMin };
-  const incompatibility = versionRefusal(request, own, rules.members);
+  const incompatibility = findVersionIncompatibility(request, own, rules.members);
   if (incompatibility !== undefined) return reject(incompatibility.code, incompatibility.data, incompatibility.reason);
   const skewMs = Math.abs(request.nowMs - rules.nowMs);
   if (skewMs > CLOCK_SKEW_MAX_MS) {
@@ -114,7 +114,7 @@ export function admit(
     if (record.live) return reject('second-boot', {}, 'another process with this key is registered and alive');
     const { bootNonce: nonce, mark, storeId } = last;
     const hasHistory = request.starts !== undefined && mark !== undefined;
-    if (hasHistory && storeId === request.storeId && !goesOnFrom({ nonce, mark }, request.starts ?? [])) {
+    if (hasHistory && storeId === request.storeId && !continuesFromStart({ nonce, mark }, request.starts ?? [])) {
       // Name the expected start: a hello holds only some starts, so a node that has this one can retry with it.
       return reject(
         'restored',
@@ -135,6 +135,6 @@ export function admit(
   return { admitted: true, resumed, isNewStore, reasons };
 }
 
-function reject(code: AdmissionCode, data: ErrorData, reason: string): Admission {
+function reject(code: AdmissionCode, data: ErrorData, reason: string): NodeAdmissionDecision {
   return { admitted: false, code, data, reasons: [reason] };
 }

@@ -1,9 +1,9 @@
 /** Pure selection of the few nodes to which a new user's browser measures its latency. */
-import { CANDIDATES_MAX } from '../../protocol/runtime/http/timing-page.js';
+import { LATENCY_CANDIDATES_MAX } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import { greatCircleKm } from './routing.js';
 
-export interface Candidate {
+export interface LatencyProbeCandidate {
   /** The name of the node's institution. */
   name: string;
   location: LatLon | undefined;
@@ -26,7 +26,7 @@ const BY_LOCATION = 5;
  * Chooses the nodes to measure from `ranked`, the eligible nodes in order of estimated cost. `seed` is an integer that
  * varies by user, so that a large network without locations does not offer everyone the same nodes.
  */
-export function chooseCandidates<T extends Candidate>(
+export function chooseLatencyProbeNodes<T extends LatencyProbeCandidate>(
   ranked: readonly T[],
   visitor: { isLocated: boolean; seed: number },
 ): T[] {
@@ -39,14 +39,14 @@ export function chooseCandidates<T extends Candidate>(
   const unlocated = rotated.filter(({ location }) => !location);
   const order = new Set([...located.slice(0, BY_LOCATION), ...unlocated, ...located, ...ranked]);
   let relayed = 0;
-  return [...order].filter(({ isRelayed }) => !isRelayed || ++relayed <= RELAYED_MAX).slice(0, CANDIDATES_MAX);
+  return [...order].filter(({ isRelayed }) => !isRelayed || ++relayed <= RELAYED_MAX).slice(0, LATENCY_CANDIDATES_MAX);
 }
 
 /** Picks geographically spread nodes for a user of unknown location: each is the farthest from those already picked. */
-function pickSpreadOut<T extends Candidate>(nodes: readonly T[]): T[] {
+function pickSpreadOut<T extends LatencyProbeCandidate>(nodes: readonly T[]): T[] {
   let left = nodes.flatMap((node) => (node.location ? [{ node, at: node.location, km: Infinity }] : []));
   const taken: T[] = [];
-  while (left.length > 0 && taken.length < CANDIDATES_MAX) {
+  while (left.length > 0 && taken.length < LATENCY_CANDIDATES_MAX) {
     const next = left.reduce((best, one) => (one.km > best.km ? one : best));
     taken.push(next.node);
     left = left.filter((one) => one !== next);

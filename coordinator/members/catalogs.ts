@@ -1,31 +1,31 @@
 /**
  * Each member's catalog of tools and reference data. Held only in memory, because nodes resend it at each registration.
  */
-import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
-import { isUpgradedVersion } from '../../protocol/wire/versions.js';
+import { CapabilityCatalog, type RequirementFingerprint } from '../../protocol/account/catalog.js';
+import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { Registry } from './registry.js';
 
-export class Catalogs {
-  private readonly byPeer = new Map<string, Catalog>();
+export class MemberToolCatalogs {
+  private readonly byPeer = new Map<string, CapabilityCatalog>();
 
   constructor(private readonly deps: { registry: Pick<Registry, 'get' | 'list'> }) {}
 
-  set(peer: string, catalog: Catalog): void {
+  set(peer: string, catalog: CapabilityCatalog): void {
     this.byPeer.set(peer, catalog);
   }
 
   /** Returns a node's catalog. Undefined if the node has not advertised one or has been downgraded. */
-  of(peer: string): Catalog | undefined {
+  of(peer: string): CapabilityCatalog | undefined {
     return this.isOld(peer) ? undefined : this.byPeer.get(peer);
   }
 
   /** Whether the node runs a version before 0.3.0. */
   isOld(peer: string): boolean {
-    return !isUpgradedVersion(this.deps.registry.get(peer)?.record.version);
+    return !isAtLeastVersion030(this.deps.registry.get(peer)?.record.version);
   }
 
-  nodesWith(needs: readonly Fingerprint[], except: string): string[] {
-    const lacking = Catalog.lacking(needs);
+  nodesWith(needs: readonly RequirementFingerprint[], except: string): string[] {
+    const lacking = CapabilityCatalog.lacking(needs);
     return this.serving(except).filter((peer) => lacking(this.of(peer)).length === 0);
   }
 
@@ -33,10 +33,10 @@ export class Catalogs {
    * Returns the requirements that no serving node other than `peer` meets, and the number of nodes whose catalog is
    * unknown.
    */
-  uniqueTo(peer: string, needs: Fingerprint[]): { needs: Fingerprint[]; unknown: number } {
+  uniqueTo(peer: string, needs: RequirementFingerprint[]): { needs: RequirementFingerprint[]; unknown: number } {
     const others = this.serving(peer).map((other) => this.of(other));
-    const isUnique = (need: Fingerprint) => {
-      const lacking = Catalog.lacking([need]);
+    const isUnique = (need: RequirementFingerprint) => {
+      const lacking = CapabilityCatalog.lacking([need]);
       return others.every((catalog) => lacking(catalog).length > 0);
     };
     return { needs: needs.filter(isUnique), unknown: others.filter((catalog) => catalog === undefined).length };

@@ -10,10 +10,10 @@ import { readFileSync } from 'node:fs';
 import { isPublicAddress, parseAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
-import { type GeoDatabase, geoDatabaseOf, type LatLon } from './location.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
+import { type GeoDatabase, type LatLon, parseGeoDatabase } from './location.js';
 
 export interface GeoFiles {
   ipv4: string;
@@ -34,15 +34,15 @@ export interface GeoStatus {
 
 const RETRY = { firstMs: 60_000, mostMs: 6 * 3_600_000 };
 
-export class DefaultGeoDatabase implements GeoDatabase, Part {
+export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
   status: GeoStatus = { state: 'absent' };
   private files: GeoFiles | undefined;
   /** File path → opened database. Null marks a damaged file, which is not read again. */
   private readonly opened = new Map<string, GeoDatabase | null>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
 
   constructor(private readonly deps: { source: GeoSource; clock: Clock; log: Logger }) {
-    this.background = new Background(deps);
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
@@ -64,7 +64,7 @@ export class DefaultGeoDatabase implements GeoDatabase, Part {
     if (file === undefined) return undefined;
     try {
       // Read synchronously, once per file, so that even the first user is located.
-      if (!this.opened.has(file)) this.opened.set(file, geoDatabaseOf(readFileSync(file)));
+      if (!this.opened.has(file)) this.opened.set(file, parseGeoDatabase(readFileSync(file)));
       return this.opened.get(file)?.find(address);
     } catch (error) {
       this.opened.set(file, null);
@@ -82,7 +82,7 @@ export class DefaultGeoDatabase implements GeoDatabase, Part {
       } catch (error) {
         signal.throwIfAborted();
         this.transition({ state: 'failed', problem: describeError(error) });
-        await sleep(this.deps.clock, pauseAfter(failures, RETRY), signal);
+        await sleep(this.deps.clock, getExponentialDelayMs(failures, RETRY), signal);
         this.transition({ state: 'fetching' });
       }
     }

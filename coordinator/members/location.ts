@@ -4,7 +4,13 @@
  */
 import { readFile } from 'node:fs/promises';
 import * as maxmind from 'maxmind';
-import { bareAddress, type Cidr, contains, parseAddress, parseCidr } from '../../protocol/runtime/addresses.js';
+import {
+  type Cidr,
+  cidrContains,
+  normaliseIpAddress,
+  parseAddress,
+  parseCidr,
+} from '../../protocol/runtime/addresses.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { coordinatorErrors } from '../errors.js';
 
@@ -20,7 +26,7 @@ export interface LocationRule {
   location: LatLon;
 }
 
-export interface Located {
+export interface GeolocationResult {
   location: LatLon | undefined;
   reason: string;
 }
@@ -32,7 +38,7 @@ export interface GeoDatabase {
 const FROM_TABLE = 'the locations table has';
 
 /** Whether the operator's table gave the location. */
-export function isFromTable({ reason }: Located): boolean {
+export function isFromLocationTable({ reason }: GeolocationResult): boolean {
   return reason.startsWith(FROM_TABLE);
 }
 
@@ -63,25 +69,29 @@ export function parseLocationTable(table: Record<string, string>): LocationRule[
 }
 
 /** Creates an IP geolocation function from the configured table and database. Throws if either is invalid. */
-export async function openLocator(
+export async function openIpLocator(
   options: {
     locations: Record<string, string>;
     'geo.database': string | null;
   },
   fallback?: GeoDatabase,
-): Promise<(address: string) => Located> {
+): Promise<(address: string) => GeolocationResult> {
   const rules = parseLocationTable(options.locations);
   const database = options['geo.database'] === null ? fallback : await openGeoDatabase(options['geo.database']);
-  return (address) => locate(address, rules, database);
+  return (address) => locateIpAddress(address, rules, database);
 }
 
 /** Locates an IP address by the table's longest matching range, or else by the database, and reports the source. */
-export function locate(address: string, rules: readonly LocationRule[], database: GeoDatabase | undefined): Located {
+export function locateIpAddress(
+  address: string,
+  rules: readonly LocationRule[],
+  database: GeoDatabase | undefined,
+): GeolocationResult {
   const parsed = parseAddress(address);
   if (parsed === undefined) return { location: undefined, reason: 'the address is not an IP address' };
   let best: LocationRule | undefined;
   for (const rule of rules) {
-    if (contains(rule.cidr, parsed) && (best === undefined || rule.cidr.prefix > best.cidr.prefix)) best = rule;
+    if (cidrContains(rule.cidr, parsed) && (best === undefined || rule.cidr.prefix > best.cidr.prefix)) best = rule;
   }
   if (best !== undefined) return { location: best.location, reason: `${FROM_TABLE} ${best.text}` };
   const found = database?.find(address);
@@ -92,7 +102,7 @@ export function locate(address: string, rules: readonly LocationRule[], database
 /** Locates a node by the first of these multiaddrs whose IP address is known. */
 export function locateNode(
   multiaddrs: readonly (string | undefined)[],
-  find: (address: string) => Located,
+  find: (address: string) => GeolocationResult,
 ): LatLon | undefined {
   for (const multiaddr of multiaddrs) {
     const address = /^\/ip[46]\/([^/]+)/.exec(multiaddr ?? '')?.[1];
@@ -109,14 +119,14 @@ interface CityRecord {
 }
 
 /** Reads the bytes of an MMDB file, with either MaxMind's nested or DB-IP's flat records. */
-export function geoDatabaseOf(bytes: Buffer): GeoDatabase {
+export function parseGeoDatabase(bytes: Buffer): GeoDatabase {
   const reader = new maxmind.Reader(bytes);
   return {
     find(address) {
       const parsed = parseAddress(address);
       // An IPv4 database would take the first 32 bits of an IPv6 address for an IPv4 address.
       if (parsed === undefined || (parsed.bits === 128 && reader.metadata.ipVersion === 4)) return undefined;
-      const record = reader.get(bareAddress(address)) as CityRecord | null;
+      const record = reader.get(normaliseIpAddress(address)) as CityRecord | null;
       const lat = Number(record?.location?.latitude ?? record?.latitude ?? Number.NaN);
       const lon = Number(record?.location?.longitude ?? record?.longitude ?? Number.NaN);
       return Number.isFinite(lat) && Number.isFinite(lon) ? { lat, lon } : undefined;
@@ -130,7 +140,7 @@ export function geoDatabaseOf(bytes: Buffer): GeoDatabase {
  */
 export async function openGeoDatabase(file: string): Promise<GeoDatabase> {
   try {
-    return geoDatabaseOf(await readFile(file));
+    return parseGeoDatabase(await readFile(file));
   } catch (error) {
     throw coordinatorErrors('no-geo-database', { file, reason: describeError(error) }, { cause: error });
   }

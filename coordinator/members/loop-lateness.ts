@@ -4,7 +4,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 /** How long a lag peak is remembered: enough time for two heartbeats to arrive. */
 const HOLD_MS = 2000;
 
-export class LoopLateness {
+export class EventLoopLagTracker {
   private lastMs = 0;
   private heldMs = 0;
   private heldUntilMs = 0;

@@ -1,6 +1,6 @@
 /**
  * Types and pure helpers for the coordinator's view of a member; registry.ts holds the state.
- * A member has one of these states (`EXITS` lists the transitions; reachability is separate, see presence.ts):
+ * A member has one of these states (`PEER_STATE_TRANSITIONS` lists the transitions; reachability is separate, see presence.ts):
  * - joined: has a credential, but has never registered
  * - joining: registered after a start, but not yet accepting users
  * - serving: accepts users
@@ -17,7 +17,7 @@ import type { Presence } from './presence.js';
 export const PEER_STATES = ['joined', 'joining', 'serving', 'draining', 'drained', 'revoked'] as const;
 export type PeerState = (typeof PEER_STATES)[number];
 
-export const EXITS: Record<PeerState, readonly PeerState[]> = {
+export const PEER_STATE_TRANSITIONS: Record<PeerState, readonly PeerState[]> = {
   joined: ['joining', 'revoked'],
   joining: ['serving', 'draining', 'revoked'],
   serving: ['joining', 'draining', 'revoked'],
@@ -40,7 +40,7 @@ export interface PeerLoad {
   sequence: number;
 }
 
-export interface Hello {
+export interface PeerRegistrationInfo {
   boot: number;
   bootNonce: string;
   storeId: string;
@@ -53,7 +53,7 @@ export interface Hello {
   readsGuests?: boolean | undefined;
 }
 
-export const storedPeer = z.object({
+export const peerRecordSchema = z.object({
   peerId: z.string(),
   name: z.string(),
   nodeNumber: z.number().int(),
@@ -75,7 +75,7 @@ export const storedPeer = z.object({
   /** Announced end of a temporary absence, in Unix milliseconds. Cleared when the node restarts. */
   awayUntil: z.number().optional(),
 });
-export type PeerRecord = z.output<typeof storedPeer>;
+export type PeerRecord = z.output<typeof peerRecordSchema>;
 
 export interface UrlCheck {
   verified: boolean;
@@ -137,31 +137,36 @@ export interface PeerRow {
 }
 
 /** How long nodes that have left remain in the list. */
-export const LEFT_SHOWN_MS = 30 * 24 * 3600 * 1000;
+export const DEPARTED_PEER_LISTED_MS = 30 * 24 * 3600 * 1000;
 
 export function hasLeftLongAgo({ presence, leftAtMs }: Pick<PeerRow, 'presence' | 'leftAtMs'>, now: number): boolean {
-  return presence === 'left' && now - (leftAtMs ?? 0) >= LEFT_SHOWN_MS;
+  return presence === 'left' && now - (leftAtMs ?? 0) >= DEPARTED_PEER_LISTED_MS;
 }
 
-export function assertExit(from: PeerState, to: PeerState): void {
-  if (!EXITS[from].includes(to)) throw new Error(`invalid peer state transition from ${from} to ${to}`);
+export function assertPeerTransition(from: PeerState, to: PeerState): void {
+  if (!PEER_STATE_TRANSITIONS[from].includes(to))
+    throw new Error(`invalid peer state transition from ${from} to ${to}`);
 }
 
 /** Returns the record in a new state, without a drain receipt that no longer applies. */
-export function inState(record: PeerRecord, to: PeerState): PeerRecord {
+export function withPeerState(record: PeerRecord, to: PeerState): PeerRecord {
   const { state: from } = record;
   if (from === to) return record;
-  assertExit(from, to);
+  assertPeerTransition(from, to);
   const cleared = to === 'joining' || from === 'drained' ? { receipt: undefined, leftAt: undefined } : {};
   return { ...record, state: to, ...cleared };
 }
 
 /** Returns the record after an admitted registration. Only a reconnecting process keeps its state. */
-export function registeredRecord(before: PeerRecord, hello: Hello, resumed: boolean): PeerRecord {
+export function applyRegistrationToRecord(
+  before: PeerRecord,
+  hello: PeerRegistrationInfo,
+  resumed: boolean,
+): PeerRecord {
   const { boot, bootNonce, storeId, mark, version, publicUrl, capacityBytes } = hello;
   const keepsState = resumed && before.state !== 'joined';
   return {
-    ...(keepsState ? before : { ...inState(before, 'joining'), awayUntil: undefined }),
+    ...(keepsState ? before : { ...withPeerState(before, 'joining'), awayUntil: undefined }),
     last: { boot, bootNonce, storeId, ...(mark === undefined ? {} : { mark }) },
     version,
     oldest: hello.oldest,
@@ -172,7 +177,7 @@ export function registeredRecord(before: PeerRecord, hello: Hello, resumed: bool
   };
 }
 
-export function newRecord(peerId: string, now: number): PeerRecord {
+export function createPeerRecord(peerId: string, now: number): PeerRecord {
   return {
     peerId,
     name: '',
@@ -186,12 +191,12 @@ export function newRecord(peerId: string, now: number): PeerRecord {
   };
 }
 
-export function unchecked(publicUrl: string | null): UrlCheck {
+export function createUnverifiedUrlCheck(publicUrl: string | null): UrlCheck {
   const reason = publicUrl === null ? 'it has no public URL' : 'not checked yet';
   return { verified: false, reason, atMs: Number.NEGATIVE_INFINITY };
 }
 
-export function rowOf(peer: Peer): PeerRow {
+export function toPeerRow(peer: Peer): PeerRow {
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,

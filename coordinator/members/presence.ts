@@ -7,11 +7,11 @@
  * - dead: unroutable for `deadMs`. Its users may be failed over (rehome.ts).
  * - left: drained, and its process has exited.
  */
-import { inDate } from '../../protocol/runtime/text/amounts.js';
+import { formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 
 export type Presence = 'away' | 'alive' | 'unroutable' | 'dead' | 'left';
 
-export interface Heard {
+export interface PeerContactState {
   /** The number of the peer's drain receipt, if it was drained. */
   receipt?: string;
   /** Announced end of a temporary absence, in Unix milliseconds. Undefined once that time has passed. */
@@ -36,14 +36,18 @@ export interface PresenceRules {
   loopLateMs: number;
 }
 
-export interface PresenceVerdict {
+export interface PeerPresenceResult {
   presence: Presence;
   /** When the peer became unreachable. Undefined while it is alive. */
   lostAtMs: number | undefined;
   reason: string;
 }
 
-export function presenceOf(contact: Heard, nowMs: number, rules: PresenceRules): PresenceVerdict {
+export function computePeerPresence(
+  contact: PeerContactState,
+  nowMs: number,
+  rules: PresenceRules,
+): PeerPresenceResult {
   const { silentMs, loopLateMs } = rules;
   if (contact.receipt !== undefined && !contact.open) {
     const lostAtMs = contact.closedAtMs ?? rules.startedAtMs;
@@ -54,7 +58,7 @@ export function presenceOf(contact: Heard, nowMs: number, rules: PresenceRules):
     return {
       presence: 'away',
       lostAtMs,
-      reason: `it is temporarily away, expected back by ${inDate(contact.awayUntil)}`,
+      reason: `it is temporarily away, expected back by ${formatUtcDateTime(contact.awayUntil)}`,
     };
   }
   if (contact.lastHeardMs === undefined) {
@@ -80,7 +84,7 @@ export function presenceOf(contact: Heard, nowMs: number, rules: PresenceRules):
     reason: contact.open ? 'heard' : 'its connection closed and the coordinator is redialling',
   };
 
-  function lost(lostAtMs: number, reason: string): PresenceVerdict {
+  function lost(lostAtMs: number, reason: string): PeerPresenceResult {
     const dead = nowMs - lostAtMs >= rules.deadMs + loopLateMs;
     return { presence: dead ? 'dead' : 'unroutable', lostAtMs, reason };
   }

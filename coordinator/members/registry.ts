@@ -9,39 +9,39 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { allowsUpgrade } from '../../protocol/wire/versions.js';
+import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { AdmissionRecord } from './admission.js';
-import { ExpectedUsers } from './expected-users.js';
+import { PendingUserArrivals } from './expected-users.js';
 import type { LatLon } from './location.js';
-import { LoopLateness } from './loop-lateness.js';
+import { EventLoopLagTracker } from './loop-lateness.js';
 import {
-  assertExit,
-  EXITS,
-  type Hello,
-  inState,
-  newRecord,
+  applyRegistrationToRecord,
+  assertPeerTransition,
+  createPeerRecord,
+  createUnverifiedUrlCheck,
+  PEER_STATE_TRANSITIONS,
   type Peer,
   type PeerLoad,
   type PeerRecord,
+  type PeerRegistrationInfo,
   type PeerRow,
   type PeerState,
-  registeredRecord,
-  rowOf,
-  storedPeer,
+  peerRecordSchema,
+  toPeerRow,
   type UrlCheck,
-  unchecked,
+  withPeerState,
 } from './peer.js';
-import { type Heard, type Presence, type PresenceRules, presenceOf } from './presence.js';
-import { type RoutingNode, routingNodeOf } from './routing.js';
+import { computePeerPresence, type PeerContactState, type Presence, type PresenceRules } from './presence.js';
+import { type RoutingNode, toRoutingNode } from './routing.js';
 
 interface Entry {
   record: PeerRecord;
   location: LatLon | undefined;
   /** Location estimated from the node's IP address, used if its credential has none. */
   estimatedLocation?: LatLon | undefined;
-  heard: Heard;
+  heard: PeerContactState;
   presence: Presence;
   presenceReason: string;
   lostAtMs: number | undefined;
@@ -52,7 +52,7 @@ interface Entry {
   logPartners: readonly string[];
   /** Whether a drain was announced over `/galaxy/handover/1`, so that a delayed heartbeat cannot cancel it. */
   drainAnnounced: boolean;
-  expected: ExpectedUsers;
+  expected: PendingUserArrivals;
 }
 
 const SWEEP_MS = 250;
@@ -66,7 +66,7 @@ export class Registry {
   private readonly listeners = new Listeners<Peer>();
   private cancelSweep: Cancel | undefined;
   private unsubscribe: (() => void) | undefined;
-  private readonly lateness: LoopLateness;
+  private readonly lateness: EventLoopLagTracker;
   /** When the registry started. Monotonic, like all durations here, because the wall clock can be changed. */
   startedAtMs = 0;
 
@@ -85,13 +85,13 @@ export class Registry {
     },
     private readonly options: RegistryOptions,
   ) {
-    this.lateness = new LoopLateness(deps.clock, SWEEP_MS);
+    this.lateness = new EventLoopLagTracker(deps.clock, SWEEP_MS);
   }
 
   async start(): Promise<void> {
     this.startedAtMs = this.deps.clock.monotonic();
-    for await (const [peerId, value] of this.deps.store.iterate(NAMESPACES.peers)) {
-      this.put(peerId, storedPeer.parse(readJson(value)));
+    for await (const [peerId, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.peers)) {
+      this.put(peerId, peerRecordSchema.parse(readJson(value)));
     }
     for (const entry of this.peers.values()) this.updatePresence(entry);
     this.sync([...this.peers.keys(), ...this.deps.members.list().map((credential) => credential.peerId)]);
@@ -118,7 +118,7 @@ export class Registry {
   }
 
   rows(): PeerRow[] {
-    return this.list().map(rowOf);
+    return this.list().map(toPeerRow);
   }
 
   /**
@@ -144,7 +144,7 @@ export class Registry {
     if (before === undefined && this.peers.size >= this.options.peersMax) {
       throw coordinatorErrors('too-many-peers', { max: this.options.peersMax });
     }
-    return [this.op({ ...(before ?? newRecord(member.peerId, this.deps.clock.now())), ...member })];
+    return [this.op({ ...(before ?? createPeerRecord(member.peerId, this.deps.clock.now())), ...member })];
   }
 
   admissionRecord(peerId: string, live: boolean): AdmissionRecord | undefined {
@@ -166,18 +166,18 @@ export class Registry {
    * Persists an admitted registration. This must finish before the peer is welcomed, or its boot number could be
    * reused.
    */
-  async admitted(peerId: string, hello: Hello, resumed: boolean): Promise<void> {
+  async admitted(peerId: string, hello: PeerRegistrationInfo, resumed: boolean): Promise<void> {
     const entry = this.requireEntry(peerId);
     let before: PeerRecord;
     let record: PeerRecord;
     do {
       before = entry.record;
-      record = registeredRecord(before, hello, resumed);
+      record = applyRegistrationToRecord(before, hello, resumed);
       // Write the new boot and its state atomically; otherwise a reconnect would resume the previous boot's state.
       await this.deps.store.commit([this.op(record)]);
       // If the record changed during the write (for example by a revocation), apply the registration again on top.
     } while (entry.record !== before);
-    if (record.publicUrl !== before.publicUrl) entry.url = unchecked(record.publicUrl);
+    if (record.publicUrl !== before.publicUrl) entry.url = createUnverifiedUrlCheck(record.publicUrl);
     this.setRecord(entry, record);
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
     if (!resumed) {
@@ -211,7 +211,7 @@ export class Registry {
     entry.logPartners = more.logPartners;
     if (more.publicUrl !== entry.record.publicUrl) {
       entry.record = { ...entry.record, publicUrl: more.publicUrl };
-      entry.url = unchecked(more.publicUrl);
+      entry.url = createUnverifiedUrlCheck(more.publicUrl);
       this.persist(entry);
     }
     const { last } = entry.record;
@@ -223,7 +223,12 @@ export class Registry {
     const next = load.state === 'drained' || entry.drainAnnounced ? 'draining' : load.state;
     // A heartbeat cannot take a node out of the drained state.
     const isDrained = entry.record.state === 'drained';
-    if (!isDrained && next !== entry.record.state && EXITS[entry.record.state].includes(next) && next !== 'joining') {
+    if (
+      !isDrained &&
+      next !== entry.record.state &&
+      PEER_STATE_TRANSITIONS[entry.record.state].includes(next) &&
+      next !== 'joining'
+    ) {
       this.transition(entry, next);
     }
     this.updatePresence(entry);
@@ -285,7 +290,7 @@ export class Registry {
    */
   drainedOp(peerId: string, receipt: string): { op: StoreOp; done: () => boolean } {
     const entry = this.requireEntry(peerId);
-    assertExit(entry.record.state, 'drained');
+    assertPeerTransition(entry.record.state, 'drained');
     const leftAt = this.deps.clock.now();
     const record: PeerRecord = { ...entry.record, state: 'drained', receipt, leftAt };
     return {
@@ -330,12 +335,12 @@ export class Registry {
    */
   routingNodes(partnersOf?: string): RoutingNode[] {
     const partners = partnersOf === undefined ? undefined : this.peers.get(partnersOf)?.logPartners;
-    return this.list().map((peer) => routingNodeOf(peer, partners));
+    return this.list().map((peer) => toRoutingNode(peer, partners));
   }
 
   /** Whether every member runs 0.3.0 or later. It becomes false again if an older node joins. */
   get isUpgraded(): boolean {
-    return [...this.peers.values()].every(({ record }) => allowsUpgrade(record));
+    return [...this.peers.values()].every(({ record }) => isMemberReadyForVersion030(record));
   }
 
   /** This process's current event loop lag. */
@@ -363,7 +368,7 @@ export class Registry {
     const left = state === 'drained' && receipt !== undefined ? { receipt } : {};
     const awayUntil = this.awayUntil(entry);
     const away = awayUntil === undefined ? {} : { awayUntil };
-    const result = presenceOf({ ...entry.heard, ...left, ...away }, this.deps.clock.monotonic(), {
+    const result = computePeerPresence({ ...entry.heard, ...left, ...away }, this.deps.clock.monotonic(), {
       ...this.options,
       startedAtMs,
       loopLateMs: this.loopLateMs,
@@ -393,7 +398,7 @@ export class Registry {
       const revoked = this.deps.members.revocationOf(peerId) !== undefined;
       const before = this.peers.get(peerId);
       if (credential === undefined && !revoked) continue;
-      const entry = before ?? this.put(peerId, newRecord(peerId, this.deps.clock.now()));
+      const entry = before ?? this.put(peerId, createPeerRecord(peerId, this.deps.clock.now()));
       if (credential) {
         const { name, nodeNumber, location } = credential;
         entry.record = { ...entry.record, name, nodeNumber };
@@ -416,10 +421,10 @@ export class Registry {
       lostAtMs: this.startedAtMs,
       wellSinceMs: undefined,
       load: undefined,
-      url: unchecked(record.publicUrl),
+      url: createUnverifiedUrlCheck(record.publicUrl),
       logPartners: [],
       drainAnnounced: false,
-      expected: new ExpectedUsers(this.deps.clock),
+      expected: new PendingUserArrivals(this.deps.clock),
     };
     this.peers.set(peerId, entry);
     return entry;
@@ -427,7 +432,7 @@ export class Registry {
 
   private transition(entry: Entry, to: PeerState): void {
     if (entry.record.state === to) return;
-    this.setRecord(entry, inState(entry.record, to));
+    this.setRecord(entry, withPeerState(entry.record, to));
     this.persist(entry);
   }
 
@@ -449,7 +454,7 @@ export class Registry {
   }
 
   private op(record: PeerRecord): StoreOp {
-    return { ns: NAMESPACES.peers, key: record.peerId, value: JSON.stringify(record) };
+    return { ns: COORDINATOR_STORE_NAMESPACES.peers, key: record.peerId, value: JSON.stringify(record) };
   }
 
   private requireEntry(peerId: string): Entry {

@@ -9,12 +9,12 @@
  * institution. Within an institution the number of users also counts, since idle nodes would otherwise cost the same.
  */
 
-import { type Timings, timingKey } from '../../protocol/runtime/http/timing-page.js';
+import { getLatencyCookieKey, type NodeLatencies } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import type { Peer, PeerState } from './peer.js';
 
 /** How many of an account's required tools and reference data a node lacks. */
-export interface Gap {
+export interface UnmetRequirementCounts {
   /** Whether the node predates 0.3.0, and so ignores the pinned tool versions and reference data of submitted work. */
   isOld: boolean;
   open: number;
@@ -41,16 +41,16 @@ export interface RoutingNode {
   assigned: number;
   /** Number of accounts on the node plus recent anonymous users. Compared only within an institution. */
   users?: number;
-  /** The round trip from this visitor's browser; see `withTimings`. */
+  /** The round trip from this visitor's browser; see `withMeasuredLatencies`. */
   measuredRttMs?: number;
   /** Whether the node already replicates the account log, and so need not fetch it. */
   hasLog?: boolean;
   /** The account's requirements that the node lacks. Set only when choosing a home. */
-  gap?: Gap;
+  gap?: UnmetRequirementCounts;
 }
 
 /** Converts a peer to routing input. `partners` are the PeerIds of the current home's log partners. */
-export function routingNodeOf(peer: Peer, partners?: readonly string[]): RoutingNode {
+export function toRoutingNode(peer: Peer, partners?: readonly string[]): RoutingNode {
   const { peerId, name, state } = peer.record;
   return {
     peerId,
@@ -68,7 +68,7 @@ export function routingNodeOf(peer: Peer, partners?: readonly string[]): Routing
   };
 }
 
-export interface RoutingQuestion {
+export interface NodeRoutingRequest {
   client?: LatLon | undefined;
   /** The account's home node, which is chosen whenever it can serve the user. */
   home?: string;
@@ -80,18 +80,18 @@ export interface RoutingQuestion {
   logEntries?: number;
 }
 
-export interface Ranked {
+export interface RankedNode {
   peerId: string;
   name: string;
   costMs: number;
   why: string;
 }
 
-export interface Route {
+export interface NodeRoutingResult {
   node: string | undefined;
   reasons: string[];
   /** The eligible nodes, best first. */
-  ranked: Ranked[];
+  ranked: RankedNode[];
 }
 
 /**
@@ -125,7 +125,7 @@ const PENALTY_USERS_MS = 30;
 /** A node with less free space than this counts as full. Older nodes do not report it and never count as full. */
 const FREE_BYTES_MIN = 2 ** 20;
 /** Number of queued jobs per slot above which a node counts as overloaded. */
-export const OVERLOAD_WAITING_PER_SLOT = 50;
+export const OVERLOAD_QUEUED_JOBS_PER_SLOT = 50;
 
 export function greatCircleKm(a: LatLon, b: LatLon): number {
   const radians = (degrees: number) => (degrees * Math.PI) / 180;
@@ -143,9 +143,13 @@ export function estimatedRttMs(a: LatLon, b: LatLon): number {
  * Adds a browser's latency measurements. They affect only costs, so forged ones cannot bypass the rules. An unmeasured
  * node gets the latency of another node of its institution, or else ranks behind the slowest node that responded.
  */
-export function withTimings(nodes: RoutingNode[], timings: Timings | undefined, client?: LatLon): RoutingNode[] {
+export function withMeasuredLatencies(
+  nodes: RoutingNode[],
+  timings: NodeLatencies | undefined,
+  client?: LatLon,
+): RoutingNode[] {
   if (!timings?.size) return nodes;
-  const timed = (node: RoutingNode) => timings.get(timingKey(node.peerId));
+  const timed = (node: RoutingNode) => timings.get(getLatencyCookieKey(node.peerId));
   const byName = new Map(nodes.map((node) => [node.name, timed(node)] as const).filter(([, ms]) => ms !== undefined));
   if (byName.size === 0) return nodes;
   const slowestMs = Math.max(...[...timings.values()].filter(Number.isFinite));
@@ -156,7 +160,7 @@ export function withTimings(nodes: RoutingNode[], timings: Timings | undefined, 
 }
 
 export function isOverloaded(node: Pick<RoutingNode, 'slots' | 'queued' | 'assigned'>): boolean {
-  return node.queued + node.assigned > Math.max(1, node.slots) * OVERLOAD_WAITING_PER_SLOT;
+  return node.queued + node.assigned > Math.max(1, node.slots) * OVERLOAD_QUEUED_JOBS_PER_SLOT;
 }
 
 export function loadPenaltyMs(node: Pick<RoutingNode, 'slots' | 'queued' | 'running' | 'assigned'>): number {
@@ -167,12 +171,12 @@ export function loadPenaltyMs(node: Pick<RoutingNode, 'slots' | 'queued' | 'runn
 }
 
 /** Estimates the load that a moved user adds to the new home: one plus the average number of queued jobs per user. */
-export function weightOfUser(nodes: readonly Pick<RoutingNode, 'queued' | 'users'>[]): number {
+export function estimateUserLoad(nodes: readonly Pick<RoutingNode, 'queued' | 'users'>[]): number {
   const users = nodes.reduce((sum, node) => sum + (node.users ?? 0), 0);
   return 1 + Math.floor(nodes.reduce((sum, node) => sum + node.queued, 0) / Math.max(1, users));
 }
 
-export function nearest(request: RoutingQuestion, nodes: readonly RoutingNode[]): Route {
+export function chooseBestNode(request: NodeRoutingRequest, nodes: readonly RoutingNode[]): NodeRoutingResult {
   const reasons: string[] = [];
   const usable: RoutingNode[] = [];
   for (const node of nodes) {
@@ -216,14 +220,14 @@ export function nearest(request: RoutingQuestion, nodes: readonly RoutingNode[])
   return { node: best.peerId, reasons: [`${best.name}: ${best.why}`, ...reasons], ranked };
 }
 
-const GAP_REASONS: Record<keyof Gap, string> = {
+const GAP_REASONS: Record<keyof UnmetRequirementCounts, string> = {
   isOld: 'it runs an older version',
   open: 'it lacks tools or reference data that unfinished work needs',
   recent: 'it lacks tools or reference data that recent work needed',
 };
 
 /** Keeps the nodes that best meet one kind of requirement, and records a reason for excluding each of the others. */
-function bestFitting(nodes: RoutingNode[], respect: keyof Gap, reasons: string[]): RoutingNode[] {
+function bestFitting(nodes: RoutingNode[], respect: keyof UnmetRequirementCounts, reasons: string[]): RoutingNode[] {
   const gapOf = (node: RoutingNode) => Number(node.gap?.[respect] ?? 0);
   const smallest = Math.min(...nodes.map(gapOf));
   for (const node of nodes) if (gapOf(node) > smallest) reasons.push(`${node.name}: ${GAP_REASONS[respect]}`);
@@ -234,7 +238,7 @@ function bestFitting(nodes: RoutingNode[], respect: keyof Gap, reasons: string[]
  * Ranks one institution's nodes first: the account's own, or else that of the cheapest node. User counts reorder only
  * those nodes, so they never push a user to another institution.
  */
-function rankByInstitution(request: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
+function rankByInstitution(request: NodeRoutingRequest, nodes: readonly RoutingNode[]): RankedNode[] {
   const ranked = rank(request, nodes);
   const institution = nodes.some(({ name }) => name === request.institution) ? request.institution : ranked[0]?.name;
   const siblings = new Map(nodes.filter(({ name }) => name === institution).map((node) => [node.peerId, node]));
@@ -252,19 +256,19 @@ function rankByInstitution(request: RoutingQuestion, nodes: readonly RoutingNode
   return [...weighed.sort(byCost), ...others];
 }
 
-function byCost(a: Ranked, b: Ranked): number {
+function byCost(a: RankedNode, b: RankedNode): number {
   return a.costMs - b.costMs || (a.peerId < b.peerId ? -1 : 1);
 }
 
 /** If only placement rules leave an account without a home, returns one of those rules. */
-export function ruleInTheWay(nodes: readonly RoutingNode[], home: string): string | undefined {
+export function findBlockingPlacementRule(nodes: readonly RoutingNode[], home: string): string | undefined {
   const serving = nodes.filter(
     (node) => getExclusionReason({ ...node, forbidden: undefined }, { exclude: [home] }) === undefined,
   );
   return serving.every(({ forbidden }) => forbidden !== undefined) ? serving[0]?.forbidden : undefined;
 }
 
-function getExclusionReason(node: RoutingNode, request: RoutingQuestion): string | undefined {
+function getExclusionReason(node: RoutingNode, request: NodeRoutingRequest): string | undefined {
   if (node.state !== 'serving') return `it is ${node.state}`;
   if (node.isAway) return 'it is temporarily away';
   if (!node.routable) return 'it is not responding';
@@ -272,7 +276,7 @@ function getExclusionReason(node: RoutingNode, request: RoutingQuestion): string
   return node.forbidden;
 }
 
-function rank(request: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
+function rank(request: NodeRoutingRequest, nodes: readonly RoutingNode[]): RankedNode[] {
   return nodes
     .map((node) => {
       const { rttMs, how } = roundTrip(request.client, node);

@@ -1,19 +1,19 @@
 /** Pure check that a node's version is compatible with the coordinator and with every other connected node. */
-import { mismatchOf, type VersionRange } from '../../protocol/wire/versions.js';
+import { findVersionMismatch, type VersionRange } from '../../protocol/wire/versions.js';
 import type { Peer } from './peer.js';
 
 export interface MemberVersion extends VersionRange {
   name: string;
 }
 
-export interface VersionRefusal {
+export interface VersionIncompatibility {
   code: 'protocol-version' | 'coordinator-version' | 'member-version';
   data: { version: string; needed: string; name?: string };
   reason: string;
 }
 
 /** Returns the versions of the other connected nodes. Dead and absent nodes are checked when they return. */
-export function othersThere(peers: readonly Peer[], own: string): MemberVersion[] {
+export function getOtherMemberVersions(peers: readonly Peer[], own: string): MemberVersion[] {
   return peers
     .filter(({ record, presence }) => record.peerId !== own && (presence === 'alive' || presence === 'unroutable'))
     .map(({ record }) => record);
@@ -23,12 +23,12 @@ export function othersThere(peers: readonly Peer[], own: string): MemberVersion[
  * Returns why a node's version is incompatible with the coordinator or with one of `members`, or undefined if it is
  * compatible.
  */
-export function versionRefusal(
+export function findVersionIncompatibility(
   node: VersionRange,
   coordinator: VersionRange,
   members: readonly MemberVersion[] = [],
-): VersionRefusal | undefined {
-  const withCoordinator = mismatchOf(node, coordinator);
+): VersionIncompatibility | undefined {
+  const withCoordinator = findVersionMismatch(node, coordinator);
   if (withCoordinator !== undefined) {
     const { behind, ...data } = withCoordinator;
     return behind === 'own'
@@ -37,7 +37,7 @@ export function versionRefusal(
   }
   for (const member of members) {
     // Fast path for equal versions: after a coordinator start, every node is compared with every other.
-    const mismatch = member.version === node.version ? undefined : mismatchOf(node, member);
+    const mismatch = member.version === node.version ? undefined : findVersionMismatch(node, member);
     if (mismatch === undefined) continue;
     const { behind, ...data } = mismatch;
     const { name } = member;

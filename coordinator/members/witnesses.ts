@@ -4,14 +4,14 @@
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import type { Peer } from './peer.js';
 import type { Registry } from './registry.js';
 
 /** The names of the nodes that can (`reach`) and cannot (`lack`) reach the lost node. */
-export interface Testimony {
+export interface IndirectProbeReports {
   reach: readonly string[];
   lack: readonly string[];
   /** Serving nodes that have not responded yet. Set only while there are fewer than two reports. */
@@ -20,7 +20,7 @@ export interface Testimony {
   isAsking: boolean;
 }
 
-export interface WitnessesDeps {
+export interface IndirectProberDeps {
   /** Asks the node `witness` whether it can reach the node `about`. */
   ask: (witness: string, about: string, signal: AbortSignal) => Promise<boolean>;
   registry: Pick<Registry, 'get' | 'list' | 'onChange'>;
@@ -51,16 +51,16 @@ interface ProbeRound {
   said: Map<string, ProbeResult> | undefined;
 }
 
-export class Witnesses implements Part {
+export class IndirectProber implements LifecycleService {
   /** The latest probe round for each lost member. */
   private readonly rounds = new Map<string, ProbeRound>();
   /** Nodes that can be asked, in round-robin order, so that simultaneous losses are spread over them. */
   private readonly serving = new Set<string>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private readonly releases: Cancel[] = [];
 
-  constructor(private readonly deps: WitnessesDeps) {
-    this.background = new Background({ log: deps.log });
+  constructor(private readonly deps: IndirectProberDeps) {
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   async start(): Promise<void> {
@@ -77,7 +77,7 @@ export class Witnesses implements Part {
     await this.background.stop();
   }
 
-  about(peerId: string): Testimony {
+  about(peerId: string): IndirectProbeReports {
     const { registry } = this.deps;
     const round = this.refresh(registry.get(peerId));
     const reportersOf = (result: ProbeResult) =>

@@ -2,23 +2,23 @@
  * The coordinator's handlers for `/galaxy/catalog/1`. A node may report on and query only the accounts whose home it
  * is.
  */
-import { Catalog } from '../../protocol/account/catalog.js';
+import { CapabilityCatalog } from '../../protocol/account/catalog.js';
 import { catalogCalls } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Account, Directory } from '../directory/directory.js';
-import type { Demands } from '../homes/demands.js';
-import type { Moves } from '../homes/moves.js';
-import type { Catalogs } from '../members/catalogs.js';
+import type { AccountRequirementsStore } from '../homes/demands.js';
+import type { AccountMover } from '../homes/moves.js';
+import type { MemberToolCatalogs } from '../members/catalogs.js';
 
 export interface CatalogDeps {
   host: Pick<Host, 'handle'>;
   directory: Pick<Directory, 'byId' | 'homeOf'>;
-  catalogs: Catalogs;
-  demands: Demands;
-  moves: Moves;
+  catalogs: MemberToolCatalogs;
+  demands: AccountRequirementsStore;
+  moves: AccountMover;
   clock: Clock;
   log: Logger;
 }
@@ -30,22 +30,24 @@ export async function serveCatalog(deps: CatalogDeps): Promise<void> {
     return accounts.filter((account): account is Account => account?.home === peer);
   };
   await serveCalls(deps, 'catalog', [
-    answer(catalogCalls.advertise, async ({ catalog }, { peer }) => {
-      catalogs.set(peer, new Catalog(Buffer.from(catalog, 'base64')));
+    defineRpcHandler(catalogCalls.advertise, async ({ catalog }, { peer }) => {
+      catalogs.set(peer, new CapabilityCatalog(Buffer.from(catalog, 'base64')));
       return {};
     }),
-    answer(catalogCalls.nodesWith, async ({ needs }, { peer }) => ({ nodes: catalogs.nodesWith(needs, peer) })),
-    answer(catalogCalls.unique, async ({ needs }, { peer }) => catalogs.uniqueTo(peer, needs)),
-    answer(catalogCalls.report, async ({ reports }, { peer }) => {
+    defineRpcHandler(catalogCalls.nodesWith, async ({ needs }, { peer }) => ({
+      nodes: catalogs.nodesWith(needs, peer),
+    })),
+    defineRpcHandler(catalogCalls.unique, async ({ needs }, { peer }) => catalogs.uniqueTo(peer, needs)),
+    defineRpcHandler(catalogCalls.report, async ({ reports }, { peer }) => {
       const own = reports.filter(({ account }) => directory.homeOf(account) === peer);
       await Promise.all(own.map((report) => demands.record(report)));
       return {};
     }),
-    answer(catalogCalls.requested, async ({ account: id, needs }, { peer }) => {
+    defineRpcHandler(catalogCalls.requested, async ({ account: id, needs }, { peer }) => {
       const [account] = await homedAt(peer, [id]);
       return { moves: account !== undefined && (await moves.requested(account, needs)) };
     }),
-    answer(catalogCalls.moves, async ({ accounts }, { peer }) => {
+    defineRpcHandler(catalogCalls.moves, async ({ accounts }, { peer }) => {
       const now: string[] = [];
       const later: string[] = [];
       for (const account of await homedAt(peer, accounts)) {
@@ -55,7 +57,7 @@ export async function serveCatalog(deps: CatalogDeps): Promise<void> {
       }
       return { now, later };
     }),
-    answer(catalogCalls.unserved, async ({ accounts }, { peer }) => {
+    defineRpcHandler(catalogCalls.unserved, async ({ accounts }, { peer }) => {
       const unserved = [];
       for (const account of await homedAt(peer, accounts)) {
         const needs = await moves.lossOnLeaving(account);

@@ -4,13 +4,13 @@
  * node that registers again fetches its leases itself, so its pending commands are dropped.
  */
 
-import type { Command } from '../../protocol/calls/register.js';
+import type { CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 
 export interface FailedCommand {
-  what: Command['what'];
+  what: CoordinatorAccountCommand['what'];
   account: string;
   /** The node's error code, or 'unanswered' after a timeout. */
   code: string;
@@ -21,18 +21,18 @@ export interface FailedCommand {
   again: boolean;
 }
 
-export interface CommandsDeps {
+export interface NodeCommandTrackerDeps {
   /** Sends a command. Returns false if the node is not connected. */
-  send: (peer: string, id: number, command: Command) => boolean;
+  send: (peer: string, id: number, command: CoordinatorAccountCommand) => boolean;
   /** Whether the command still matches the directory. */
-  isMeant: (peer: string, command: Command) => boolean;
+  isMeant: (peer: string, command: CoordinatorAccountCommand) => boolean;
   clock: Clock;
   log: Logger;
 }
 
 interface PendingCommand {
   id: number;
-  command: Command;
+  command: CoordinatorAccountCommand;
   attempts: number;
   failure: { code: string; sinceMs: number } | undefined;
   isOver: boolean;
@@ -50,20 +50,20 @@ const RESPONSE_TIMEOUT_MS = 3 * 60_000;
 const COMMANDS_MAX = 10_000;
 const SHOWN_MAX = 20;
 
-export class Commands {
+export class NodeCommandTracker {
   /** PeerId → pending commands, keyed by kind and account. */
   private readonly peers = new Map<string, Map<string, PendingCommand>>();
   /** Commands awaiting a response, by id. */
   private readonly sent = new Map<number, { peer: string; name: string }>();
   private nextId = 1;
 
-  constructor(private readonly deps: CommandsDeps) {}
+  constructor(private readonly deps: NodeCommandTrackerDeps) {}
 
   /**
    * Sends a command and tracks it. Returns false if the node is not connected; it fetches its leases when it
    * reconnects.
    */
-  give(peer: string, command: Command): boolean {
+  give(peer: string, command: CoordinatorAccountCommand): boolean {
     const commands = this.peers.get(peer) ?? new Map<string, PendingCommand>();
     this.peers.set(peer, commands);
     const name = `${command.what} ${command.account}`;
@@ -141,7 +141,7 @@ export class Commands {
       return;
     }
     log.warn(what, 'node command failed; will retry');
-    const pauseMs = pauseAfter(attempts - 1, RETRY);
+    const pauseMs = getExponentialDelayMs(attempts - 1, RETRY);
     pending.cancel = clock.after(pauseMs, () => {
       const commands = this.peers.get(peer);
       if (commands?.get(name) !== pending) return;
@@ -160,12 +160,12 @@ export class Commands {
 }
 
 /** Who will read a status text. Texts for the public omit account ids. */
-export type Audience = 'public' | 'operator';
+export type StatusAudience = 'public' | 'operator';
 
 /** Describes the first failed command in readable text. Returns null if there is none. */
-export function commandProblem(
-  { count, first: [worst] }: ReturnType<Commands['failures']>,
-  audience: Audience,
+export function describeFailedCommands(
+  { count, first: [worst] }: ReturnType<NodeCommandTracker['failures']>,
+  audience: StatusAudience,
 ): string | null {
   if (worst === undefined) return null;
   const account = audience === 'operator' ? `the account ${worst.account}` : 'an account';

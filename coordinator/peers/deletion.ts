@@ -3,22 +3,22 @@
  */
 
 import { mayDeleteCall } from '../../protocol/calls/deletion.js';
-import type { Verdict } from '../../protocol/deletion/verdict.js';
+import type { BlobDeletionDecision } from '../../protocol/deletion/decision.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { type AnsweredCall, answer, serveCalls } from '../../protocol/wire/rpc.js';
-import type { DeletionJudges } from '../repository/deletion-judges.js';
+import { defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import type { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
 
 export async function serveDeletion(deps: {
   host: Pick<Host, 'handle'>;
-  judges: Pick<DeletionJudges, 'judgeFor'>;
+  judges: Pick<RepositoryDeletionChecker, 'judgeFor'>;
   /** Handlers for the protocol's other calls. */
-  calls?: readonly AnsweredCall[];
+  calls?: readonly RpcHandler[];
   clock: Clock;
   log: Logger;
 }): Promise<void> {
-  const mayDelete = answer(mayDeleteCall, async ({ blobs, graceMs, busySince }) => {
+  const mayDelete = defineRpcHandler(mayDeleteCall, async ({ blobs, graceMs, busySince }) => {
     const verdicts = await deps.judges.judgeFor(blobs, { graceMs, busySince });
     // Each decision lists a prefix of the same list of late nodes, so send the list once and a count per decision.
     const late = verdicts.reduce<string[]>((longest, verdict) => {
@@ -35,6 +35,6 @@ export async function serveDeletion(deps: {
   await serveCalls(deps, 'deletion', [mayDelete, ...(deps.calls ?? [])]);
 }
 
-function lateOf(verdict: Verdict): string[] {
+function lateOf(verdict: BlobDeletionDecision): string[] {
   return verdict.may === 'stay' && verdict.because === 'reports' ? verdict.of : [];
 }

@@ -1,63 +1,63 @@
 /** The coordinator's handlers for `/galaxy/directory/1`. Only an account's home node may change the account. */
 
-import { EVERYBODY } from '../../protocol/account/kind.js';
-import { type RecordKind, SHOWN_KINDS } from '../../protocol/account/records.js';
+import { PUBLISHED_INDEX_KEY } from '../../protocol/account/kind.js';
+import { type RecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import {
   ACCOUNTS_PER_CALL,
   type DirectoryAccountMessage,
   directoryCalls,
   LEASES_PAGE_MAX,
-  OWNERS_MAX,
+  SHARING_OWNERS_LISTED_MAX,
 } from '../../protocol/calls/directory.js';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { ownersListedFor } from '../../protocol/log/shareable.js';
+import { listSharingOwners } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { institutionOfAccount } from '../../protocol/trust/institution.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { answer, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
-import { type Account, type Directory, preferredElsewhere, preferredHome } from '../directory/directory.js';
+import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
+import { type Account, type Directory, getFailbackTarget, getPreferredHome } from '../directory/directory.js';
 import type { Sessions } from '../directory/sessions.js';
-import { isAcceptableHash, type SignIn } from '../directory/sign-in.js';
+import { isAcceptablePasswordHash, type SignInVerifier } from '../directory/sign-in.js';
 import type { Homes } from '../homes/homes.js';
 import type { Registry } from '../members/registry.js';
-import { NAMESPACES } from '../namespaces.js';
-import type { Missing } from '../repository/heads.js';
-import type { Reminders } from '../repository/reminders.js';
-import type { Authority } from '../standby/authority.js';
-import type { SecondMachine } from '../standby/second-machine.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import type { DirectoryRecovery } from '../repository/directory-recovery.js';
+import type { MissingChangeCounts } from '../repository/heads.js';
+import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
 
 const ACCOUNTS_SCANNED_MAX = 10_000;
 
-export interface DirectoryDoorDeps {
+export interface DirectoryHandlerDeps {
   host: Pick<Host, 'handle'>;
   directory: Directory;
   registry: Pick<Registry, 'get'>;
   members?: Pick<MemberList, 'byNumber' | 'institutionOf'>;
   homes: Homes;
-  authority?: Pick<Authority, 'require'>;
-  secondMachine?: Pick<SecondMachine, 'secure'>;
+  authority?: Pick<CoordinatorQuorum, 'require'>;
+  secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
   /**
    * Whether the member's calls may be served. False if it may know a higher term, or hold changes that the directory
    * lacks.
    */
   mayAnswer?(peer: string): boolean;
   sessions: Sessions;
-  signIn: SignIn;
-  reminders: Reminders;
+  signIn: SignInVerifier;
+  reminders: DirectoryRecovery;
   /** Returns the account's unreplicated changes that are stranded on other nodes. */
-  waiting: (account: string, except: string) => Promise<({ name: string } & Missing)[]>;
+  waiting: (account: string, except: string) => Promise<({ name: string } & MissingChangeCounts)[]>;
   /** Returns the repository's account log. Available once the repository has started. */
   logs: () => Pick<AccountLog, 'ownerOf' | 'listedFor'>;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
+export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> {
   const { directory, sessions } = deps;
 
   const requireHome = async (account: string, peer: string): Promise<Account> => {
@@ -82,91 +82,91 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
   const secure = (ns: string, key: string, isNewName = false) =>
     mapStandbyErrors(deps.secondMachine?.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
   const calls = [
-    answer(directoryCalls.claim, async (claim, { peer }) => {
+    defineRpcHandler(directoryCalls.claim, async (claim, { peer }) => {
       assertHash(claim.passwordHash);
       // A draining node must not create accounts that it would then have to hand over.
       const state = deps.registry.get(peer)?.record.state;
       if (state === 'draining' || state === 'drained') throw directoryErrors('away');
       await mapStandbyErrors(deps.authority?.require('name'));
       const account = await directory.claim(claim, peer);
-      await secure(NAMESPACES.accounts, account.account, true);
+      await secure(COORDINATOR_STORE_NAMESPACES.accounts, account.account, true);
       return {
         account: message(account, peer),
         lease: directory.lease(account),
         handOff: sessions.issueHandOff(account.account),
       };
     }),
-    answer(directoryCalls.find, async ({ login }, { peer }) => found(await directory.find(login), peer)),
-    answer(directoryCalls.byId, async ({ account }, { peer }) => found(await directory.byId(account), peer)),
-    answer(directoryCalls.byKeyHash, async ({ hash }, { peer }) => ({
+    defineRpcHandler(directoryCalls.find, async ({ login }, { peer }) => found(await directory.find(login), peer)),
+    defineRpcHandler(directoryCalls.byId, async ({ account }, { peer }) => found(await directory.byId(account), peer)),
+    defineRpcHandler(directoryCalls.byKeyHash, async ({ hash }, { peer }) => ({
       ...found(await directory.byKeyHash(hash), peer),
       revoked: await directory.isKeyRevoked(hash),
     })),
-    answer(directoryCalls.signIn, async ({ login, password }, { peer }) => {
+    defineRpcHandler(directoryCalls.signIn, async ({ login, password }, { peer }) => {
       const account = await deps.signIn.check(login, password, peer);
       return {
         account: message(account, peer),
         handOff: sessions.issueHandOff(account.account, true, account.sessionsAfter),
       };
     }),
-    answer(directoryCalls.handOff, async ({ account }, { peer }) => {
+    defineRpcHandler(directoryCalls.handOff, async ({ account }, { peer }) => {
       const { sessionsAfter } = await requireHome(account, peer);
       return { handOff: sessions.issueHandOff(account, undefined, sessionsAfter) };
     }),
-    answer(directoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
+    defineRpcHandler(directoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
       await requireHome(key.account, peer);
       const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);
       await directory.putKey(key);
       // Replicate known keys too, unless this is a reminder: an earlier request may have failed before a second machine
       // confirmed it.
-      if (!isKnown || !isReminder) await secure(NAMESPACES.keys, key.hash);
+      if (!isKnown || !isReminder) await secure(COORDINATOR_STORE_NAMESPACES.keys, key.hash);
       return {};
     }),
-    answer(directoryCalls.revocations, async ({ account, hashes }, { peer }) => {
+    defineRpcHandler(directoryCalls.revocations, async ({ account, hashes }, { peer }) => {
       const { sessionsAfter } = await requireHome(account, peer);
       const revoked = [];
       for (const hash of hashes) if (await directory.isKeyRevoked(hash)) revoked.push(hash);
       return { revoked, sessionsNotBefore: sessionsAfter };
     }),
-    answer(directoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
+    defineRpcHandler(directoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
       await requireHome(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
       const isNewName = change.email !== undefined || change.username !== undefined;
       if (isNewName) await mapStandbyErrors(deps.authority?.require('name'));
       const updated = await directory.update(account, change, { endSessions });
-      await secure(NAMESPACES.accounts, account, isNewName);
+      await secure(COORDINATOR_STORE_NAMESPACES.accounts, account, isNewName);
       return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };
     }),
-    answer(directoryCalls.prefer, async ({ account, node }, { peer }) => {
+    defineRpcHandler(directoryCalls.prefer, async ({ account, node }, { peer }) => {
       const before = await requireHome(account, peer);
-      if (node === undefined) return { preferred: preferredHome(before) ?? peer };
+      if (node === undefined) return { preferred: getPreferredHome(before) ?? peer };
       if (deps.registry.get(node)?.record.state !== 'serving') throw directoryErrors('no-such-node');
       deps.homes.requireAllowed(before, node);
       await directory.prefer(account, node);
       return { preferred: node };
     }),
-    answer(directoryCalls.recall, async ({ account }, { peer }) => {
+    defineRpcHandler(directoryCalls.recall, async ({ account }, { peer }) => {
       await recall(deps, account, peer);
       return {};
     }),
-    answer(directoryCalls.restore, async ({ lease, ...claim }, { peer }) => {
+    defineRpcHandler(directoryCalls.restore, async ({ lease, ...claim }, { peer }) => {
       assertHash(claim.passwordHash);
       return { account: message(await deps.reminders.held(peer, claim, lease), peer) };
     }),
-    answer(directoryCalls.wentOn, async ({ account, epoch, home }, { peer }) => {
+    defineRpcHandler(directoryCalls.wentOn, async ({ account, epoch, home }, { peer }) => {
       await deps.reminders.gone(peer, account, { epoch, home });
       return {};
     }),
-    answer(directoryCalls.ownerOf, async ({ id }) => ({ account: (await deps.logs().ownerOf(id)) ?? null })),
-    answer(directoryCalls.sharedWith, async ({ account }, { peer }) => {
+    defineRpcHandler(directoryCalls.ownerOf, async ({ id }) => ({ account: (await deps.logs().ownerOf(id)) ?? null })),
+    defineRpcHandler(directoryCalls.sharedWith, async ({ account }, { peer }) => {
       await requireHome(account, peer);
-      return { owners: await ownersShowing(deps.logs(), account, SHOWN_KINDS) };
+      return { owners: await listOwnersSharingWith(deps.logs(), account, SHAREABLE_ITEM_KINDS) };
     }),
-    answer(directoryCalls.published, async () => ({
+    defineRpcHandler(directoryCalls.published, async () => ({
       // List libraries first, because there are few and they are widely used.
-      owners: await ownersShowing(deps.logs(), EVERYBODY, ['library', ...SHOWN_KINDS]),
+      owners: await listOwnersSharingWith(deps.logs(), PUBLISHED_INDEX_KEY, ['library', ...SHAREABLE_ITEM_KINDS]),
     })),
-    answer(directoryCalls.libraryLogs, async ({ libraries }) => {
+    defineRpcHandler(directoryCalls.libraryLogs, async ({ libraries }) => {
       const logs = new Set<string>();
       for (const library of libraries) {
         for await (const { account } of deps.logs().listedFor(library, 'libraryLink')) {
@@ -175,7 +175,7 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       }
       return { logs: [...logs] };
     }),
-    answer(directoryCalls.remoteUsers, async ({ after }, { peer }) => {
+    defineRpcHandler(directoryCalls.remoteUsers, async ({ after }, { peer }) => {
       const { members } = deps;
       const institution = members?.institutionOf(peer);
       if (members === undefined || institution === undefined) throw directoryErrors('away');
@@ -189,22 +189,22 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       }
       return { accounts };
     }),
-    answer(directoryCalls.waiting, async ({ account }, { peer }) => {
+    defineRpcHandler(directoryCalls.waiting, async ({ account }, { peer }) => {
       await requireHome(account, peer);
       return { waiting: await deps.waiting(account, peer) };
     }),
-    answer(directoryCalls.leases, async ({ after }, { peer }) => {
+    defineRpcHandler(directoryCalls.leases, async ({ after }, { peer }) => {
       const leases = [];
       for await (const id of directory.homedAt(peer, after)) {
         if (leases.length === LEASES_PAGE_MAX) return { leases, more: true };
         const account = await directory.byId(id);
         if (account?.home !== peer) continue;
         const lease = { account: id, epoch: account.epoch, lease: directory.lease(account) };
-        leases.push({ ...lease, ...preferredElsewhere(account) });
+        leases.push({ ...lease, ...getFailbackTarget(account) });
       }
       return { leases, more: false };
     }),
-    answer(directoryCalls.locate, async ({ account: id }) => {
+    defineRpcHandler(directoryCalls.locate, async ({ account: id }) => {
       const account = await directory.byId(id);
       if (account === undefined) throw directoryErrors('not-found');
       const { account: now, home, retryAfterMs, reasons } = await deps.homes.resolve(account);
@@ -232,7 +232,7 @@ async function mapStandbyErrors(work: Promise<void> | undefined): Promise<void> 
   }
 }
 
-async function recall({ directory, members, registry, homes }: DirectoryDoorDeps, id: string, peer: string) {
+async function recall({ directory, members, registry, homes }: DirectoryHandlerDeps, id: string, peer: string) {
   const account = await directory.byId(id);
   if (account === undefined) throw directoryErrors('not-found');
   const institution = members && institutionOfAccount(account, members);
@@ -247,15 +247,15 @@ async function recall({ directory, members, registry, homes }: DirectoryDoorDeps
   await homes.move(account, peer, 'its institution recalled it');
 }
 
-/** Returns up to `OWNERS_MAX` accounts that share items of these kinds with `whom`. */
-export async function ownersShowing(
+/** Returns up to `SHARING_OWNERS_LISTED_MAX` accounts that share items of these kinds with `whom`. */
+export async function listOwnersSharingWith(
   log: Pick<AccountLog, 'listedFor'>,
   whom: string,
   kinds: readonly RecordKind[],
 ): Promise<string[]> {
-  return ownersListedFor(log, whom, kinds, OWNERS_MAX);
+  return listSharingOwners(log, whom, kinds, SHARING_OWNERS_LISTED_MAX);
 }
 
 function assertHash(passwordHash: string): void {
-  if (!isAcceptableHash(passwordHash)) throw directoryErrors('bad-hash');
+  if (!isAcceptablePasswordHash(passwordHash)) throw directoryErrors('bad-hash');
 }

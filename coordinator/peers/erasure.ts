@@ -2,36 +2,38 @@
 import { erasureCalls, HOLDERS_PAGE_MAX, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
 import { TOMBSTONES_NAMESPACE, type Tombstones } from '../../protocol/erasure/tombstones.js';
 import { checkErasureOrder } from '../../protocol/trust/erasure.js';
-import { type AnsweredCall, answer } from '../../protocol/wire/rpc.js';
-import type { Erasures } from '../repository/erasures.js';
-import type { SecondMachine } from '../standby/second-machine.js';
+import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
+import type { AccountErasureCoordinator } from '../repository/erasures.js';
+import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
 
-export function erasureAnswers({
+export function createErasureCallHandlers({
   erasures,
   tombstones,
   secondMachine,
 }: {
-  erasures: Erasures;
+  erasures: AccountErasureCoordinator;
   tombstones: Tombstones;
-  secondMachine?: Pick<SecondMachine, 'secure'>;
-}): AnsweredCall[] {
+  secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
+}): RpcHandler[] {
   const empty = () => ({});
   return [
-    answer(erasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
-    answer(erasureCalls.order, async ({ order }, { peer }) => {
+    defineRpcHandler(erasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
+    defineRpcHandler(erasureCalls.order, async ({ order }, { peer }) => {
       const tombstone = await erasures.countersign(peer, order);
       await secondMachine?.secure([{ ns: TOMBSTONES_NAMESPACE, key: checkErasureOrder(order, peer) }], 'mergeable');
       return { tombstone };
     }),
-    answer(erasureCalls.list, async ({ after = '' }) => {
+    defineRpcHandler(erasureCalls.list, async ({ after = '' }) => {
       const rest = tombstones.countersigned().filter(({ account }) => account > after);
       return { tombstones: rest.slice(0, TOMBSTONES_PAGE_MAX).map(({ token }) => token) };
     }),
-    answer(erasureCalls.restore, (request) => erasures.accept(request.tombstones).then(empty)),
-    answer(erasureCalls.addFiles, ({ account, blobs }) => erasures.addFiles(account, blobs).then(empty)),
-    answer(erasureCalls.confirm, (report, { peer }) => erasures.confirm(peer, report).then(empty)),
-    answer(erasureCalls.files, async ({ account, after }) => ({ blobs: await erasures.unsharedFiles(account, after) })),
-    answer(erasureCalls.holders, async ({ account, offset }) => ({
+    defineRpcHandler(erasureCalls.restore, (request) => erasures.accept(request.tombstones).then(empty)),
+    defineRpcHandler(erasureCalls.addFiles, ({ account, blobs }) => erasures.addFiles(account, blobs).then(empty)),
+    defineRpcHandler(erasureCalls.confirm, (report, { peer }) => erasures.confirm(peer, report).then(empty)),
+    defineRpcHandler(erasureCalls.files, async ({ account, after }) => ({
+      blobs: await erasures.unsharedFiles(account, after),
+    })),
+    defineRpcHandler(erasureCalls.holders, async ({ account, offset }) => ({
       holders: (await erasures.holders(account)).slice(offset, offset + HOLDERS_PAGE_MAX),
     })),
   ];

@@ -3,24 +3,29 @@
  * bases no decision on gossip; it uses the registration streams.
  */
 
-import { changesTopic, decodeChange, openAnnouncement } from '../../protocol/membership/announcement.js';
-import { type Digest, heartbeatTopic, judgeDigest } from '../../protocol/membership/heartbeat.js';
+import {
+  decodeMembershipGossip,
+  membershipGossipTopic,
+  verifyMemberAnnouncement,
+} from '../../protocol/membership/announcement.js';
+import { type GossipHeartbeat, heartbeatTopic, validateHeartbeat } from '../../protocol/membership/heartbeat.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 
-export function relayChanges(
+export function relayMembershipChanges(
   deps: { host: Pick<Host, 'subscribe'>; members: Pick<MemberList, 'admits' | 'get'>; clock: Clock },
   { network }: { network: string },
 ): void {
   const { host, members, clock } = deps;
   host.subscribe(
-    changesTopic(network),
+    membershipGossipTopic(network),
     (from, bytes) => {
       if (!members.admits(from, clock.now())) return 'ignore';
       try {
-        const change = decodeChange(bytes);
-        const about = 'accusation' in change ? change.accusation : openAnnouncement(change.announcement, network);
+        const change = decodeMembershipGossip(bytes);
+        const about =
+          'accusation' in change ? change.accusation : verifyMemberAnnouncement(change.announcement, network);
         return members.get(about.peer) === undefined ? 'ignore' : 'accept';
       } catch {
         return 'reject';
@@ -36,7 +41,7 @@ export function relayHeartbeats(
   options: { network: string },
 ): void {
   // The last heartbeat of each member. Non-members are ignored earlier, so the map cannot grow without limit.
-  const last = new Map<string, Pick<Digest, 'boot' | 'sequence'>>();
+  const last = new Map<string, Pick<GossipHeartbeat, 'boot' | 'sequence'>>();
   deps.members.onChange(({ peers }) => {
     for (const peer of peers) if (deps.members.get(peer) === undefined) last.delete(peer);
   });
@@ -45,7 +50,7 @@ export function relayHeartbeats(
     (from, bytes) => {
       const now = deps.clock.now();
       const admits = (peer: string) => deps.members.admits(peer, now);
-      const validation = judgeDigest(from, bytes, { admits, last: (peer) => last.get(peer), now });
+      const validation = validateHeartbeat(from, bytes, { admits, last: (peer) => last.get(peer), now });
       if (validation.verdict === 'accept')
         last.set(from, { boot: validation.digest.boot, sequence: validation.digest.sequence });
       return validation.verdict;

@@ -8,15 +8,15 @@ import { handoverCalls } from '../../protocol/calls/handover.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Account, Directory } from '../directory/directory.js';
 import type { Drains } from '../drains/drains.js';
 import type { Homes } from '../homes/homes.js';
-import type { Moves } from '../homes/moves.js';
+import type { AccountMover } from '../homes/moves.js';
 import type { Registry } from '../members/registry.js';
-import { NAMESPACES } from '../namespaces.js';
-import type { Authority } from '../standby/authority.js';
-import type { SecondMachine } from '../standby/second-machine.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import type { CoordinatorQuorum } from '../standby/authority.js';
+import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
 
 /** The reason returned when a node repeats a handover request whose response was lost. */
 const ALREADY_HANDED_OVER = ['the account has already been handed over'];
@@ -24,11 +24,11 @@ const ALREADY_HANDED_OVER = ['the account has already been handed over'];
 export interface HandoverDeps {
   host: Pick<Host, 'handle'>;
   drains: Drains;
-  authority?: Pick<Authority, 'require'>;
-  secondMachine?: Pick<SecondMachine, 'secure'>;
+  authority?: Pick<CoordinatorQuorum, 'require'>;
+  secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
   homes: Homes;
   /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
-  moves?: Pick<Moves, 'decide' | 'carryOut'>;
+  moves?: Pick<AccountMover, 'decide' | 'carryOut'>;
   directory: Directory;
   registry: Registry;
   clock: Clock;
@@ -48,14 +48,14 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     };
   };
   await serveCalls(deps, 'handover', [
-    answer(handoverCalls.terms, async (_request, { peer }) => drains.terms(peer)),
-    answer(handoverCalls.announce, async ({ acceptCopies }, { peer }) => drains.announce(peer, acceptCopies)),
-    answer(handoverCalls.away, async ({ forMs }, { peer }) => {
+    defineRpcHandler(handoverCalls.terms, async (_request, { peer }) => drains.terms(peer)),
+    defineRpcHandler(handoverCalls.announce, async ({ acceptCopies }, { peer }) => drains.announce(peer, acceptCopies)),
+    defineRpcHandler(handoverCalls.away, async ({ forMs }, { peer }) => {
       const until = deps.clock.now() + forMs;
       await registry.goesAway(peer, until);
       return { until };
     }),
-    answer(handoverCalls.rehome, async ({ account: id }, { peer }) => {
+    defineRpcHandler(handoverCalls.rehome, async ({ account: id }, { peer }) => {
       if (registry.get(peer)?.awayUntil === undefined) drains.assertDraining(peer);
       const account = await directory.byId(id);
       if (account === undefined) throw directoryErrors('not-found');
@@ -63,7 +63,7 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
       const { account: now, route } = await deps.homes.handOver(account);
       return newHome(now, route.reasons);
     }),
-    answer(handoverCalls.mayGoHome, async ({ accounts }, { peer }) => {
+    defineRpcHandler(handoverCalls.mayGoHome, async ({ accounts }, { peer }) => {
       const known = await Promise.all(accounts.map((id) => directory.byId(id)));
       const going: string[] = [];
       for (const one of known) {
@@ -72,27 +72,27 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
       }
       return { accounts: going };
     }),
-    answer(handoverCalls.goHome, async ({ account: id }, { peer }) => {
+    defineRpcHandler(handoverCalls.goHome, async ({ account: id }, { peer }) => {
       const account = await directory.byId(id);
       if (account === undefined) throw directoryErrors('not-found');
       if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
       const { account: now, reasons } = await (deps.moves?.carryOut(account) ?? deps.homes.goHome(account));
       return newHome(now, reasons);
     }),
-    answer(handoverCalls.inventory, async ({ page, items, last }, { peer }) => ({
+    defineRpcHandler(handoverCalls.inventory, async ({ page, items, last }, { peer }) => ({
       items: await drains.addPage(peer, page, items, last),
     })),
-    answer(handoverCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
-    answer(handoverCalls.receipt, async ({ root }, { peer }) => {
+    defineRpcHandler(handoverCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
+    defineRpcHandler(handoverCalls.receipt, async ({ root }, { peer }) => {
       // Skip the authority check on a retry: the drained node no longer counts towards the majority, but must still get
       // its receipt.
       if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
       const receipt = await drains.receipt(peer, root);
       const key = registry.get(peer)?.record.receipt ?? '';
-      await deps.secondMachine?.secure([{ ns: NAMESPACES.receipts, key }], 'mergeable');
+      await deps.secondMachine?.secure([{ ns: COORDINATOR_STORE_NAMESPACES.receipts, key }], 'mergeable');
       return { receipt };
     }),
-    answer(handoverCalls.cancel, async (_request, { peer }) => {
+    defineRpcHandler(handoverCalls.cancel, async (_request, { peer }) => {
       await drains.cancel(peer);
       return {};
     }),

@@ -1,21 +1,21 @@
 /** Queries holders to verify a drain: the repository directly, and nodes over `/galaxy/blob/1` and `/galaxy/log/1`. */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { ChunkReader } from '../../protocol/blobs/chunk-reader.js';
-import { encodeRequest, readGetReply, readPiece } from '../../protocol/blobs/frames.js';
-import { GuardedStream } from '../../protocol/blobs/guarded-stream.js';
-import { askHeld } from '../../protocol/blobs/held.js';
-import { chunkLength, chunkMatches, manifestLength, verifyManifest } from '../../protocol/blobs/manifest.js';
+import { encodeRequest, readChunkHeader, readGetReply } from '../../protocol/blobs/frames.js';
+import { IdleTimeoutStream } from '../../protocol/blobs/guarded-stream.js';
+import { queryHeldBlobs } from '../../protocol/blobs/held.js';
+import { chunkLength, isValidChunk, manifestLength, verifyManifest } from '../../protocol/blobs/manifest.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { logCalls } from '../../protocol/log/exchange.js';
-import type { Vector } from '../../protocol/log/segment.js';
+import { accountLogRpcCalls } from '../../protocol/log/exchange.js';
+import type { VersionVector } from '../../protocol/log/segment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { abortOn, FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
-import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
-import { call } from '../../protocol/wire/rpc.js';
-import type { HolderQueries } from '../drains/holder-questions.js';
+import { abortStreamOnSignal, FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import type { HolderQueries } from '../drains/holder-verifier.js';
 
 export const holderErrors = defineErrors('holder', {
   refused: {
@@ -36,24 +36,26 @@ export interface HolderQueriesDeps {
   clock: Clock;
 }
 
-export class NetworkHolders implements HolderQueries {
+export class HolderQueryClient implements HolderQueries {
   constructor(private readonly deps: HolderQueriesDeps) {}
 
   async held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     if (this.isLocal(peer)) return this.deps.repository.blobs.keep(ids);
     if (ids.length === 0) return new Set();
-    return (await askHeld(this.deps, { peer, ids }, signal)).held;
+    return (await queryHeldBlobs(this.deps, { peer, ids }, signal)).held;
   }
 
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void> {
     if (this.isLocal(peer)) return this.checkLocal(id, chunk);
-    return within(this.deps.clock, LIMITS.blob.deadlineMs, signal, (limit) => this.checkRemote(peer, id, chunk, limit));
+    return within(this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
+      this.checkRemote(peer, id, chunk, limit),
+    );
   }
 
   private async checkRemote(peer: string, id: string, chunk: number, limit: AbortSignal): Promise<void> {
     const inner = await this.deps.host.openStream(peer, PROTOCOLS.blob, limit);
-    const stream = new GuardedStream(inner, this.deps.clock, LIMITS.blob.deadlineMs);
-    const unwatch = abortOn(stream, limit);
+    const stream = new IdleTimeoutStream(inner, this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
+    const unwatch = abortStreamOnSignal(stream, limit);
     try {
       const reader = new FrameReader(stream);
       await writeFrame(stream, encodeRequest({ kind: 'get', id, manifest: true, start: chunk, count: 1 }));
@@ -62,10 +64,10 @@ export class NetworkHolders implements HolderQueries {
       const manifest = verifyManifest(id, await reader.readExactly(manifestLength(reply.size)));
       // An empty blob has no chunk: its manifest is all there is to check.
       if (manifest.chunks.length === 0) return;
-      const piece = await readPiece(reader);
+      const piece = await readChunkHeader(reader);
       if (piece.givenUp) throw holderErrors('refused', { peer, blob: id, reason: piece.givenUp.reason });
       const bytes = await reader.readExactly(chunkLength(manifest.size, chunk));
-      if (!chunkMatches(manifest, chunk, bytes)) throw holderErrors('wrong-bytes', { peer, blob: id, chunk });
+      if (!isValidChunk(manifest, chunk, bytes)) throw holderErrors('wrong-bytes', { peer, blob: id, chunk });
     } finally {
       unwatch();
       stream.abort(new Error('the spot check is finished'));
@@ -74,7 +76,7 @@ export class NetworkHolders implements HolderQueries {
 
   async vector(peer: string, account: string, signal: AbortSignal): Promise<Readonly<Record<string, number>>> {
     if (this.isLocal(peer)) return positions(await this.deps.repository.accounts.vector(account));
-    return positions((await call(this.deps.host, peer, logCalls.vector, { account }, signal)).vector);
+    return positions((await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, { account }, signal)).vector);
   }
 
   private async checkLocal(id: string, chunk: number): Promise<void> {
@@ -92,6 +94,6 @@ export class NetworkHolders implements HolderQueries {
   }
 }
 
-function positions(vector: Vector): Record<string, number> {
+function positions(vector: VersionVector): Record<string, number> {
   return Object.fromEntries(Object.entries(vector).map(([segment, { seq }]) => [segment, seq]));
 }

@@ -3,7 +3,7 @@
  * a node joins or learns why it is being rejected. All other hosts drop non-members before stream multiplexing.
  */
 
-import { joinCall, standingCall } from '../../protocol/calls/join.js';
+import { joinCall, revocationStatusCall } from '../../protocol/calls/join.js';
 import { joinErrors } from '../../protocol/calls/join-errors.js';
 import { registerErrors } from '../../protocol/calls/register-errors.js';
 import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
@@ -12,10 +12,10 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { Invitations } from '../directory/invitations.js';
-import { versionRefusal } from '../members/versions.js';
+import { findVersionIncompatibility } from '../members/versions.js';
 import type { ReachabilityCheck } from './reachability.js';
 
 /** Maximum characters of the member list in a join response, which leaves space for the other fields. */
@@ -41,10 +41,10 @@ export async function serveLobby(
   deps: LobbyDeps,
   options: { network: string; networkKey: () => string; networkUrl: () => string },
 ): Promise<void> {
-  const join = answer(joinCall, async (request, { peer, signal }) => {
+  const join = defineRpcHandler(joinCall, async (request, { peer, signal }) => {
     if (request.network !== options.network) throw joinErrors('wrong-network');
     // Check the version first, so that a rejection does not use up the invitation.
-    const unfit = versionRefusal(request, { version: packageVersion(), oldest: OLDEST_PEER_VERSION });
+    const unfit = findVersionIncompatibility(request, { version: packageVersion(), oldest: OLDEST_PEER_VERSION });
     if (unfit !== undefined) throw registerErrors(unfit.code, unfit.data);
     const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {
       deps.log.warn({ peer, err: error }, 'join request rejected');
@@ -71,7 +71,7 @@ export async function serveLobby(
       time: deps.clock.now(),
     };
   });
-  const standing = answer(standingCall, async ({ network, credential }, { peer }) => {
+  const standing = defineRpcHandler(revocationStatusCall, async ({ network, credential }, { peer }) => {
     if (network !== options.network) throw joinErrors('wrong-network');
     // Merging an unknown credential is safe: it is signed, and any revocation overrides it.
     if (credential !== undefined && deps.members.get(peer) === undefined) await deps.members.merge([credential]);

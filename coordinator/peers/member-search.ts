@@ -3,38 +3,38 @@
  * any version then registers over that connection. With a standby, it first checks that it has not been replaced.
  */
 
-import { rosterCall } from '../../protocol/calls/standby.js';
+import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import type { PeerRecord } from '../members/peer.js';
-import type { Authority } from '../standby/authority.js';
+import type { CoordinatorQuorum } from '../standby/authority.js';
 import type { StandbyFeeds } from '../standby/feed.js';
-import type { SurveyDeps } from '../standby/survey.js';
-import { surveyRosters } from '../standby/survey.js';
+import type { CoordinatorListPollDeps } from '../standby/survey.js';
+import { pollCoordinatorLists } from '../standby/survey.js';
 
 const PAUSES = { firstMs: 1000, mostMs: 30_000 };
 const DIAL_MS = 5000;
 const DIAL_CONCURRENCY = 32;
 
-export interface MemberSearchDeps extends SurveyDeps {
+export interface MissingMemberDialerDeps extends CoordinatorListPollDeps {
   host: Pick<Host, 'connect' | 'openStream'>;
-  authority: Pick<Authority, 'voters'>;
+  authority: Pick<CoordinatorQuorum, 'voters'>;
   feeds: StandbyFeeds;
 }
 
-export class MemberSearch implements Part {
-  private readonly background: Background;
-  private readonly dialLimit = new Limit(DIAL_CONCURRENCY);
+export class MissingMemberDialer implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly dialLimit = new Semaphore(DIAL_CONCURRENCY);
 
-  constructor(private readonly deps: MemberSearchDeps) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: MissingMemberDialerDeps) {
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
@@ -42,9 +42,9 @@ export class MemberSearch implements Part {
     this.background.run('dial missing members', async (signal) => {
       for (let round = 0; seat.isActive; round++) {
         await Promise.all(this.missing().map((member) => this.dialLimit.run(() => this.dial(member, signal))));
-        await sleep(clock, pauseAfter(round, PAUSES), signal);
+        await sleep(clock, getExponentialDelayMs(round, PAUSES), signal);
         if (seat.partner !== undefined && !feeds.directory.isFollowed)
-          await surveyRosters(this.deps, this.missing(), signal);
+          await pollCoordinatorLists(this.deps, this.missing(), signal);
       }
     });
   }
@@ -64,7 +64,7 @@ export class MemberSearch implements Part {
       await within(clock, DIAL_MS, signal, async (limit) => {
         await host.connect(peer, addresses, limit);
         // This call prompts the member to register immediately. Coordinator lists are compared during registration.
-        await call(host, peer, rosterCall, {}, limit);
+        await callPeer(host, peer, exchangeCoordinatorListCall, {}, limit);
       });
     } catch (error) {
       log.debug({ peer, reason: describeError(error) }, 'failed to dial an unregistered member');

@@ -8,7 +8,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 
 export async function serveMembers(deps: {
   host: Pick<Host, 'handle'>;
@@ -16,7 +16,7 @@ export async function serveMembers(deps: {
   clock: Clock;
   log: Logger;
 }): Promise<void> {
-  const members = answer(membersCall, async ({ version, after }) => {
+  const members = defineRpcHandler(membersCall, async ({ version, after }) => {
     const mine = deps.members.version();
     if (after === undefined && version.digest === mine.digest) return { version: mine, tokens: [] };
     const { tokens, next } = deps.members.page(after, MEMBERS_PAGE_CHARS);

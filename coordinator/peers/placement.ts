@@ -3,16 +3,21 @@
  * own their blobs.
  */
 import { placementCalls } from '../../protocol/calls/placement.js';
-import type { BlobRules } from '../../protocol/placement/blob-rules.js';
-import type { Eviction } from '../../protocol/placement/eviction.js';
-import { RuleExchange, type RuleExchangeDeps } from '../../protocol/placement/exchange.js';
-import { answer } from '../../protocol/wire/rpc.js';
+import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
+import type { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import { PlacementRuleExchange, type PlacementRuleExchangeDeps } from '../../protocol/placement/exchange.js';
+import { defineRpcHandler } from '../../protocol/wire/rpc.js';
 
-type PlacementDeps = Pick<RuleExchangeDeps, 'host' | 'clock' | 'log'> & { blobRules: BlobRules; eviction: Eviction };
+type PlacementDeps = Pick<PlacementRuleExchangeDeps, 'host' | 'clock' | 'log'> & {
+  blobRules: BlobPlacementRules;
+  eviction: LocalOnlyDataEvictor;
+};
 
-export function createRuleExchange({ host, blobRules, eviction, clock, log }: PlacementDeps): RuleExchange {
-  const owners = answer(placementCalls.owners, async ({ blobs }) => ({ owners: await blobRules.answerOwners(blobs) }));
-  return new RuleExchange({
+export function createRuleExchange({ host, blobRules, eviction, clock, log }: PlacementDeps): PlacementRuleExchange {
+  const owners = defineRpcHandler(placementCalls.owners, async ({ blobs }) => ({
+    owners: await blobRules.answerOwners(blobs),
+  }));
+  return new PlacementRuleExchange({
     host,
     rules: blobRules.policy.rules,
     answers: [owners, ...eviction.answers()],

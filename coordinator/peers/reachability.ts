@@ -16,7 +16,7 @@ import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { openToken } from '../../protocol/trust/signed.js';
+import { verifySignedToken } from '../../protocol/trust/signed.js';
 import type { UrlCheck } from '../members/peer.js';
 
 const FETCH_MS = 5000;
@@ -29,7 +29,7 @@ export interface ReachabilityDeps {
   fetch: typeof fetch;
 }
 
-export interface UrlRules {
+export interface PublicUrlRules {
   allowPlainHttp: boolean;
   /** The coordinator's own `publicUrl`. With `listen`, it shows whether users connect from other machines. */
   publicUrl?: string | null;
@@ -39,13 +39,13 @@ export interface UrlRules {
 export class ReachabilityCheck {
   constructor(
     private readonly deps: ReachabilityDeps,
-    private readonly options: UrlRules,
+    private readonly options: PublicUrlRules,
   ) {}
 
   async url(publicUrl: string | null, peerId: string, signal?: AbortSignal): Promise<UrlCheck> {
     const atMs = this.deps.clock.monotonic();
     if (publicUrl === null) return { verified: false, reason: 'it has no public URL', atMs };
-    const problem = urlRefusal(publicUrl, this.options);
+    const problem = findPublicUrlProblem(publicUrl, this.options);
     if (problem !== undefined) return { verified: false, reason: problem, atMs };
     const nonce = randomHex(this.deps.random, 16);
     try {
@@ -85,7 +85,7 @@ export class ReachabilityCheck {
 }
 
 /** Returns the reason why a URL is not allowed as a redirect target, without fetching it. */
-export function urlRefusal(publicUrl: string, options: UrlRules): string | undefined {
+export function findPublicUrlProblem(publicUrl: string, options: PublicUrlRules): string | undefined {
   let url: URL;
   try {
     url = new URL(publicUrl);
@@ -101,14 +101,14 @@ export function urlRefusal(publicUrl: string, options: UrlRules): string | undef
   return 'it is plain http, which this network does not allow';
 }
 
-function hasRemoteVisitors({ publicUrl, listen }: UrlRules): boolean {
+function hasRemoteVisitors({ publicUrl, listen }: PublicUrlRules): boolean {
   if (publicUrl) return !isLoopbackHost(new URL(publicUrl).hostname);
   return listen !== undefined && !isLoopbackHost(splitHostPort(listen).host);
 }
 
 function parseProof(text: string) {
   try {
-    return openToken(extractToken(text), REACHABILITY_KIND, reachabilitySchema);
+    return verifySignedToken(extractToken(text), REACHABILITY_KIND, reachabilitySchema);
   } catch {
     throw new Error("another server responds at that URL, without a node's signature");
   }

@@ -5,42 +5,42 @@
  * broke, and the node registers again by itself.
  */
 
-import { bringMembers } from '../../protocol/calls/bring-members.js';
+import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
 import {
-  type Command,
+  type CoordinatorAccountCommand,
+  type CoordinatorToNodeMessage,
   type HelloMessage,
   type PeerStatus,
-  type RegisterDown,
   registerChannel,
 } from '../../protocol/calls/register.js';
 import { registerErrors } from '../../protocol/calls/register-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError } from '../../protocol/runtime/errors.js';
-import { Background } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import { CREDENTIAL_GRACE_MS, issueCredential } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
-import { LIMITS } from '../../protocol/wire/limits.js';
-import { type Directory, preferredElsewhere } from '../directory/directory.js';
-import type { Terms } from '../directory/terms.js';
-import { type Admission, admit } from '../members/admission.js';
+import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { type Directory, getFailbackTarget } from '../directory/directory.js';
+import type { CoordinatorTerms } from '../directory/terms.js';
+import { decideNodeAdmission, type NodeAdmissionDecision } from '../members/admission.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { othersThere } from '../members/versions.js';
-import type { Erasures } from '../repository/erasures.js';
-import type { Heads } from '../repository/heads.js';
-import type { Reports } from '../repository/reports.js';
-import { type Audience, Commands, commandProblem } from './commands.js';
-import { PeerNews, statusOf } from './peer-news.js';
+import { getOtherMemberVersions } from '../members/versions.js';
+import type { AccountErasureCoordinator } from '../repository/erasures.js';
+import type { ReportedLogHeads } from '../repository/heads.js';
+import type { MemberLogDeliveryReports } from '../repository/reports.js';
+import { describeFailedCommands, NodeCommandTracker, type StatusAudience } from './commands.js';
 import type { ReachabilityCheck } from './reachability.js';
-import { UrlChecks } from './url-checks.js';
+import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
+import { PublicUrlMonitor } from './url-checks.js';
 
 type Channel = MessageChannel<typeof registerChannel.down, typeof registerChannel.up>;
 
@@ -61,7 +61,7 @@ interface Session {
 
 export interface RegistrationsDeps {
   host: Pick<Host, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
-  terms: Pick<Terms, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
+  terms: Pick<CoordinatorTerms, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
   rosters?: {
     current(): string | undefined;
     /** Checks the terms in a node's hello, in place of `terms.hear`. Rejects if another coordinator has taken over. */
@@ -71,9 +71,9 @@ export interface RegistrationsDeps {
   members: MemberList;
   directory: Directory;
   reachability: ReachabilityCheck;
-  heads: Pick<Heads, 'observe'>;
-  reports?: Pick<Reports, 'observe'>;
-  erasures?: Pick<Erasures, 'news'>;
+  heads: Pick<ReportedLogHeads, 'observe'>;
+  reports?: Pick<MemberLogDeliveryReports, 'observe'>;
+  erasures?: Pick<AccountErasureCoordinator, 'news'>;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -102,28 +102,28 @@ const STATUSES_PER_MESSAGE = 500;
 
 export class Registrations {
   private readonly sessions = new Map<string, Session>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private readonly disconnected = new Set<string>();
   private readonly noRedialUntil = new Map<string, number>();
-  private readonly locks = new Turns();
+  private readonly locks = new KeyedMutex();
   private readonly undo: Cancel[] = [];
-  private readonly commands: Commands;
-  private readonly urls: UrlChecks;
-  private readonly broadcaster: PeerNews;
+  private readonly commands: NodeCommandTracker;
+  private readonly urls: PublicUrlMonitor;
+  private readonly broadcaster: PeerStatusBroadcaster;
 
   constructor(
     private readonly deps: RegistrationsDeps,
     private readonly options: RegistrationsOptions,
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
     const { clock, log, directory } = deps;
-    this.commands = new Commands({
+    this.commands = new NodeCommandTracker({
       send: (peer, id, command) => this.sendCommand(peer, id, command),
       isMeant: (peer, { what, account }) => (directory.homeOf(account) === peer) === (what === 'adopt'),
       clock,
       log,
     });
-    this.urls = new UrlChecks({
+    this.urls = new PublicUrlMonitor({
       ...deps,
       background: this.background,
       tell: (peer, url) => {
@@ -131,7 +131,7 @@ export class Registrations {
         if (session) this.send(session, { kind: 'reachable', url });
       },
     });
-    this.broadcaster = new PeerNews({
+    this.broadcaster = new PeerStatusBroadcaster({
       clock,
       listeners: () => this.sessions.size,
       tell: (statuses) => this.sendPeers(this.welcomed(), statuses),
@@ -150,7 +150,7 @@ export class Registrations {
           const moved = await deps.directory.byId(account);
           if (moved?.home !== to) return;
           const adopt = { what: 'adopt', account, from, lease: deps.directory.lease(moved) } as const;
-          this.commands.give(to, { ...adopt, ...preferredElsewhere(moved) });
+          this.commands.give(to, { ...adopt, ...getFailbackTarget(moved) });
         });
       }),
       deps.host.onPeer(({ peer, connected }) => {
@@ -173,8 +173,8 @@ export class Registrations {
   }
 
   /** Describes the commands that a node failed to carry out. Returns null if there are none. */
-  problemOf(peer: string, audience: Audience): string | null {
-    return commandProblem(this.commands.failures(peer), audience);
+  problemOf(peer: string, audience: StatusAudience): string | null {
+    return describeFailedCommands(this.commands.failures(peer), audience);
   }
 
   isRegistered(peer: string): boolean {
@@ -188,7 +188,7 @@ export class Registrations {
     for (const session of this.welcomed()) session.channel.abort(new Error("the repository's store id has changed"));
   }
 
-  private sendCommand(peer: string, id: number, command: Command): boolean {
+  private sendCommand(peer: string, id: number, command: CoordinatorAccountCommand): boolean {
     const session = this.sessions.get(peer);
     if (!session?.isWelcome) return false;
     this.send(session, { kind: 'command', id, do: command });
@@ -196,7 +196,7 @@ export class Registrations {
   }
 
   private async handleStream(channel: Channel): Promise<void> {
-    const hello = await this.receive(channel, LIMITS.register.deadlineMs);
+    const hello = await this.receive(channel, PROTOCOL_LIMITS.register.deadlineMs);
     if (hello?.kind !== 'hello') throw registerErrors('not-a-member');
     await this.recoverState(channel.peer, hello);
     // Serialise by PeerId, so that two clones registering together are not both checked against the same earlier state.
@@ -227,12 +227,14 @@ export class Registrations {
     const { witness, members } = hello;
     const name = registry.get(peer)?.record.name ?? peer;
     if (rosters !== undefined) {
-      await within(clock, LIMITS.register.deadlineMs, this.background.signal, (limit) =>
+      await within(clock, PROTOCOL_LIMITS.register.deadlineMs, this.background.signal, (limit) =>
         rosters.hear(peer, name, hello, limit),
       );
     } else if (witness !== undefined) await terms.hear(witness, name);
     if (members.digest === this.deps.members.version().digest) return;
-    await within(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) => bringMembers(this.deps, peer, limit));
+    await within(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) =>
+      fetchMemberList(this.deps, peer, limit),
+    );
   }
 
   private async enter(channel: Channel, hello: HelloMessage): Promise<Session | undefined> {
@@ -259,7 +261,7 @@ export class Registrations {
     return session;
   }
 
-  private async admission(peer: string, hello: HelloMessage): Promise<Admission> {
+  private async admission(peer: string, hello: HelloMessage): Promise<NodeAdmissionDecision> {
     const { registry, clock } = this.deps;
     const arrivedAtMs = clock.now();
     const rival = this.sessions.get(peer);
@@ -272,7 +274,7 @@ export class Registrations {
       record.reachable = check.verified;
       record.reachableReason = check.reason;
     }
-    return admit(
+    return decideNodeAdmission(
       {
         peerId: peer,
         boot: hello.boot,
@@ -289,7 +291,7 @@ export class Registrations {
         graceMs: CREDENTIAL_GRACE_MS,
         versionMin: this.options.versionMin,
         version: packageVersion(),
-        members: othersThere(registry.list(), peer),
+        members: getOtherMemberVersions(registry.list(), peer),
         requireReachableUrl: this.options.requireReachableUrl,
       },
     );
@@ -303,7 +305,10 @@ export class Registrations {
     );
   }
 
-  private async refuse(channel: Channel, admission: Extract<Admission, { admitted: false }>): Promise<void> {
+  private async refuse(
+    channel: Channel,
+    admission: Extract<NodeAdmissionDecision, { admitted: false }>,
+  ): Promise<void> {
     const error = registerErrors(admission.code, admission.data);
     this.deps.log.warn({ peer: channel.peer, code: error.code, reasons: admission.reasons }, 'registration rejected');
     const data = Object.fromEntries(
@@ -338,7 +343,7 @@ export class Registrations {
     session.isWelcome = true;
     await welcomed;
     if (hello.members.digest !== members.version().digest) await this.sendMembers(session, members.tokens());
-    this.sendPeers([session], this.deps.registry.list().map(statusOf));
+    this.sendPeers([session], this.deps.registry.list().map(toPeerStatus));
   }
 
   /** Issues a new credential if the peer's is due for renewal. The member list distributes it to all nodes. */
@@ -472,7 +477,7 @@ export class Registrations {
   }
 
   /** Sends a message. On failure the stream is closed, so that the node reconnects. */
-  private send(session: Session, message: RegisterDown): void {
+  private send(session: Session, message: CoordinatorToNodeMessage): void {
     session.channel.send(message).catch((error: unknown) => {
       if (!session.channel.closed && !isDomainError(error, 'stream/closed')) {
         this.deps.log.warn({ peer: session.peer, err: error }, 'failed to send a message to a node');

@@ -7,19 +7,19 @@ import { sharingCalls } from '../../protocol/calls/sharing.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Directory } from '../directory/directory.js';
 import type { Registry } from '../members/registry.js';
-import type { Witnesses } from '../members/witnesses.js';
-import type { Heads } from '../repository/heads.js';
+import type { IndirectProber } from '../members/witnesses.js';
+import type { ReportedLogHeads } from '../repository/heads.js';
 import type { Repository } from '../repository/repository.js';
 
 export interface SharingDeps {
   host: Pick<Host, 'handle'>;
   directory: Pick<Directory, 'byId'>;
   registry: Pick<Registry, 'get'>;
-  witnesses: Pick<Witnesses, 'about'>;
-  heads: Pick<Heads, 'announcedBy'>;
+  witnesses: Pick<IndirectProber, 'about'>;
+  heads: Pick<ReportedLogHeads, 'announcedBy'>;
   repository: Pick<Repository, 'accounts'>;
   clock: Clock;
   log: Logger;
@@ -27,7 +27,7 @@ export interface SharingDeps {
 
 export async function serveSharing(deps: SharingDeps): Promise<void> {
   const { directory, registry, witnesses, heads, repository } = deps;
-  const extent = answer(sharingCalls.extent, async ({ account }) => {
+  const extent = defineRpcHandler(sharingCalls.extent, async ({ account }) => {
     const home = (await directory.byId(account))?.home;
     if (home === undefined) throw directoryErrors('not-found');
     const held = Object.entries(await repository.accounts.vector(account));

@@ -1,15 +1,15 @@
 /** Fetches data from members for the repository: logs over `/galaxy/log/1` and files over `/galaxy/blob/1`. */
-import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher } from '../../protocol/blobs/fetch.js';
-import { askHeld } from '../../protocol/blobs/held.js';
-import { LogExchange } from '../../protocol/log/exchange.js';
+import { queryHeldBlobs } from '../../protocol/blobs/held.js';
+import { LogExchangeClient } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import type { Sources } from '../repository/rebuild.js';
+import type { RepositoryRebuildSources } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 
 /** Transfer timeouts. They are long because a log or a file can be very large. */
@@ -17,24 +17,24 @@ const PULL_MS = 10 * 60_000;
 const FETCH_MS = 24 * 3600_000;
 const QUERY_TIMEOUT_MS = 20_000;
 
-export interface MemberSourcesDeps {
+export interface MemberDataClientDeps {
   host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
-  fastLane?: Pick<FastLane, 'mayOpen' | 'open'>;
+  fastLane?: Pick<FastTransferChannel, 'mayOpen' | 'open'>;
   repository: Pick<Repository, 'accounts' | 'blobs' | 'whyNotStored'>;
   clock: Clock;
   log: Logger;
 }
 
-export class MemberSources implements Sources, Part {
-  private opened: { exchange: LogExchange; fetcher: BlobFetcher } | undefined;
+export class MemberDataClient implements RepositoryRebuildSources, LifecycleService {
+  private opened: { exchange: LogExchangeClient; fetcher: BlobFetcher } | undefined;
 
-  constructor(private readonly deps: MemberSourcesDeps) {}
+  constructor(private readonly deps: MemberDataClientDeps) {}
 
   /** Creates the log and blob clients. Must run after the repository has started. */
   async start(): Promise<void> {
     const { host, fastLane, repository, clock, log } = this.deps;
     this.opened = {
-      exchange: new LogExchange({
+      exchange: new LogExchangeClient({
         host,
         log: repository.accounts,
         mayStore: (segment) => repository.whyNotStored(segment),
@@ -76,7 +76,7 @@ export class MemberSources implements Sources, Part {
       clock,
       QUERY_TIMEOUT_MS,
       signal,
-      async (limit) => (await askHeld({ host, clock }, { peer, ids }, limit)).held,
+      async (limit) => (await queryHeldBlobs({ host, clock }, { peer, ids }, limit)).held,
     );
   }
 
@@ -87,7 +87,7 @@ export class MemberSources implements Sources, Part {
     });
   }
 
-  private get parts(): { exchange: LogExchange; fetcher: BlobFetcher } {
+  private get parts(): { exchange: LogExchangeClient; fetcher: BlobFetcher } {
     if (this.opened === undefined) throw new Error('the member data client has not been started');
     return this.opened;
   }

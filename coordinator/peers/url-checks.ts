@@ -1,7 +1,7 @@
 /** Schedules the verification of nodes' public URLs, and reports the results to the registry and the node. */
 
 import type { Reachability } from '../../protocol/calls/join.js';
-import type { Background } from '../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Registry } from '../members/registry.js';
 import type { ReachabilityCheck } from './reachability.js';
@@ -10,19 +10,19 @@ import type { ReachabilityCheck } from './reachability.js';
 const URL_AGAIN_MS = 5 * 60_000;
 const URL_RETRY_MS = 30_000;
 
-export interface UrlChecksDeps {
+export interface PublicUrlMonitorDeps {
   registry: Pick<Registry, 'get' | 'urlChecked'>;
   reachability: ReachabilityCheck;
-  background: Background;
+  background: BackgroundTasks;
   log: Logger;
   /** Sends the result to the node. */
   tell(peer: string, url: Reachability): void;
 }
 
-export class UrlChecks {
+export class PublicUrlMonitor {
   private readonly checking = new Set<string>();
 
-  constructor(private readonly deps: UrlChecksDeps) {}
+  constructor(private readonly deps: PublicUrlMonitorDeps) {}
 
   checkIfDue(peer: string, monotonicMs: number): void {
     const url = this.deps.registry.get(peer)?.url;

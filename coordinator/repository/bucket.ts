@@ -5,9 +5,9 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { S3mini } from 's3mini';
-import { type Bucket, piecesOf } from '../../protocol/blobs/offsite.js';
+import { type Bucket, readFileInParts } from '../../protocol/blobs/bucket-storage.js';
 import { type Clock, startDeadline } from '../../protocol/runtime/clock.js';
-import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
 import { coordinatorErrors } from '../errors.js';
 import type { CoordinatorOptions } from '../options.js';
 
@@ -109,7 +109,7 @@ class S3Bucket implements Bucket {
     const upload = await this.abortable(signal, this.client.getMultipartUploadId(key));
     try {
       const parts: { partNumber: number; etag: string }[] = [];
-      for await (const bytes of piecesOf(file, Math.max(PART_BYTES, Math.ceil(size / PARTS_MAX)))) {
+      for await (const bytes of readFileInParts(file, Math.max(PART_BYTES, Math.ceil(size / PARTS_MAX)))) {
         parts.push(await this.abortable(signal, this.client.uploadPart(key, upload, bytes, parts.length + 1)));
       }
       const result: { etag?: string } = await this.abortable(
@@ -158,7 +158,7 @@ class S3Bucket implements Bucket {
 
   /** Awaits an S3 call, but rejects as soon as the signal aborts or the timeout expires. */
   private abortable<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-    return within(this.clock, 2 * REQUEST_MS, signal, (limit) => orAborted(work, limit));
+    return within(this.clock, 2 * REQUEST_MS, signal, (limit) => raceWithAbortSignal(work, limit));
   }
 }
 

@@ -1,5 +1,5 @@
 /** Pure decisions about an erasure: who may order it, and how a member is listed. */
-import type { HolderStatus } from '../../protocol/calls/erasure.js';
+import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { PeerState } from '../members/peer.js';
 
@@ -11,12 +11,12 @@ interface Member {
   version: string;
 }
 
-export function hasLeft({ state }: Pick<Member, 'state'>): boolean {
+export function hasMemberLeft({ state }: Pick<Member, 'state'>): boolean {
   return state === 'drained' || state === 'revoked';
 }
 
 /** Whether a member's version predates erasure. False if it has never registered, since its version is unknown. */
-export function isTooOld({ state, version }: Member): boolean {
+export function isTooOldForErasure({ state, version }: Member): boolean {
   return state !== 'joined' && compareVersions(version, FIRST_VERSION_THAT_ERASES) < 0;
 }
 
@@ -24,17 +24,17 @@ export function isTooOld({ state, version }: Member): boolean {
  * Returns the institution that may erase an account: the user's own, or that of the home node once all its nodes have
  * left.
  */
-export function institutionInCharge(own: string, home: string | undefined, members: readonly Member[]): string {
-  return members.some((member) => member.name === own && !hasLeft(member)) ? own : (home ?? own);
+export function getErasingInstitution(own: string, home: string | undefined, members: readonly Member[]): string {
+  return members.some((member) => member.name === own && !hasMemberLeft(member)) ? own : (home ?? own);
 }
 
-export function holderState(
+export function getHolderErasureState(
   member: Member,
   confirmed: 'records-erased' | 'erased' | undefined,
   isReachable: boolean,
-): HolderStatus['state'] {
+): HolderErasureStatus['state'] {
   if (confirmed === 'erased') return confirmed;
-  if (hasLeft(member)) return 'left';
-  if (isTooOld(member)) return 'older-version';
+  if (hasMemberLeft(member)) return 'left';
+  if (isTooOldForErasure(member)) return 'older-version';
   return isReachable ? (confirmed ?? 'pending') : 'unreachable';
 }

@@ -1,45 +1,50 @@
 /** Coordinates account erasure: countersigns orders, collects confirmations and decides when files may be deleted. */
 import { z } from 'zod';
 import {
-  confirmedStage,
+  confirmedErasureStageSchema,
   type erasureCalls,
   erasureErrors,
-  type HolderStatus,
-  type UntouchedCopies,
-  untouchedCopies,
+  type HolderErasureStatus,
+  type UnerasedBackups,
+  unerasedBackupsSchema,
 } from '../../protocol/calls/erasure.js';
-import type { ErasureNews } from '../../protocol/calls/register.js';
-import { COPYING_MS } from '../../protocol/deletion/verdict.js';
+import type { ErasureSyncState } from '../../protocol/calls/register.js';
+import { DATASET_COPY_WINDOW_MS } from '../../protocol/deletion/decision.js';
 import type { ErasedFiles } from '../../protocol/erasure/erased-files.js';
-import type { Erasure, Tombstones } from '../../protocol/erasure/tombstones.js';
-import { below, LOG_NAMESPACE, numberKey } from '../../protocol/log/namespaces.js';
-import { segmentRow } from '../../protocol/log/rows.js';
+import type { AccountErasureState, Tombstones } from '../../protocol/erasure/tombstones.js';
+import { keyRangeUnder, LOG_NAMESPACE, toSortableKey } from '../../protocol/log/namespaces.js';
+import { segmentRowSchema } from '../../protocol/log/rows.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
-import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
-import { checkErasureOrder, checkTombstone, countersignErasure, nextRoundOf } from '../../protocol/trust/erasure.js';
+import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
+import {
+  checkErasureOrder,
+  checkTombstone,
+  countersignErasure,
+  signNextErasureRound,
+} from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { nodeNumberOf } from '../../protocol/wire/ids.js';
+import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import type { Directory } from '../directory/directory.js';
 import type { Registry } from '../members/registry.js';
-import { NAMESPACES } from '../namespaces.js';
-import { hasLeft, holderState, institutionInCharge, isTooOld } from './erasure-rules.js';
-import { logEntries } from './log-gaps.js';
-import type { Reports } from './reports.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { getErasingInstitution, getHolderErasureState, hasMemberLeft, isTooOldForErasure } from './erasure-rules.js';
+import { countRepositoryLogEntries } from './log-gaps.js';
+import type { MemberLogDeliveryReports } from './reports.js';
 import type { Repository } from './repository.js';
 
 const confirmationRow = z.object({
-  stage: confirmedStage,
+  stage: confirmedErasureStageSchema,
   round: z.number(),
   /** The node's store id at confirmation. A restored node has a new one and must confirm again. */
   nodeStore: z.string().optional(),
   repositoryStore: z.string(),
-  untouched: untouchedCopies,
+  untouched: unerasedBackupsSchema,
 });
 type Confirmation = z.output<typeof confirmationRow>;
 
-export interface ErasuresDeps {
+export interface AccountErasureCoordinatorDeps {
   store: Store;
   tombstones: Tombstones;
   files: ErasedFiles;
@@ -47,9 +52,9 @@ export interface ErasuresDeps {
   members: Pick<MemberList, 'institutionOf'>;
   registry: Pick<Registry, 'get' | 'list'>;
   repository: Pick<Repository, 'accounts' | 'newestLease'>;
-  reports: Pick<Reports, 'list'>;
+  reports: Pick<MemberLogDeliveryReports, 'list'>;
   signer: Signer;
-  untouched: () => UntouchedCopies;
+  untouched: () => UnerasedBackups;
   onProgress: () => void;
   standby?(): { peerId: string; name: string } | undefined;
   /** Rejects if another coordinator may be active. */
@@ -57,13 +62,13 @@ export interface ErasuresDeps {
   clock: Pick<Clock, 'now'>;
 }
 
-export class Erasures {
+export class AccountErasureCoordinator {
   private progress = 0;
 
-  constructor(private readonly deps: ErasuresDeps) {}
+  constructor(private readonly deps: AccountErasureCoordinatorDeps) {}
 
   /** Returns the erasure summary that is sent to every node with each heartbeat. */
-  news(): ErasureNews {
+  news(): ErasureSyncState {
     return { digest: this.deps.tombstones.digest, progress: this.progress };
   }
 
@@ -74,7 +79,10 @@ export class Erasures {
   async check(peer: string, account: string): Promise<{ libraries: number; entries: number }> {
     await this.authorize(peer, account);
     const view = await this.deps.repository.accounts.view(account, { inPassing: true });
-    return { libraries: [...view.list('library')].length, entries: await logEntries(this.deps, account) };
+    return {
+      libraries: [...view.list('library')].length,
+      entries: await countRepositoryLogEntries(this.deps, account),
+    };
   }
 
   /**
@@ -114,10 +122,10 @@ export class Erasures {
       this.requireErasure(account);
       const key = `${account}/${peer}`;
       const value = JSON.stringify({ stage, round, nodeStore, ...report } satisfies Confirmation);
-      const before = readJson<Confirmation>(await store.get(NAMESPACES.erasures, key));
+      const before = readJson<Confirmation>(await store.get(COORDINATOR_STORE_NAMESPACES.erasures, key));
       const isRepeated = before?.stage === stage && before.nodeStore === nodeStore;
       if (hadFiles && !isRepeated) await this.reopenIfSwept(account);
-      if (JSON.stringify(before) !== value) ops.push({ ns: NAMESPACES.erasures, key, value });
+      if (JSON.stringify(before) !== value) ops.push({ ns: COORDINATOR_STORE_NAMESPACES.erasures, key, value });
     }
     if (ops.length === 0) return;
     await store.commit(ops);
@@ -138,20 +146,20 @@ export class Erasures {
       const storeId = confirmations.get(peer)?.repositoryStore;
       return storeId === undefined ? undefined : { storeId, until: Number.MAX_SAFE_INTEGER };
     });
-    const isReported = reports.every(({ until = 0 }) => until > orderedAt + COPYING_MS);
+    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_WINDOW_MS);
     return isReported ? this.deps.files.unshared(account, after) : null;
   }
 
   /** Returns the erasure status of every member, since any of them may have fetched the log or a file. */
-  async holders(account: string): Promise<HolderStatus[]> {
+  async holders(account: string): Promise<HolderErasureStatus[]> {
     const { registry, signer, untouched } = this.deps;
     const { stage, round } = this.requireErasure(account);
     const confirmations = await this.confirmations(account);
-    const nodes = registry.list().map(({ record, presence }): HolderStatus => {
+    const nodes = registry.list().map(({ record, presence }): HolderErasureStatus => {
       const { peerId, name, last } = record;
       const confirmed = confirmations.get(peerId);
       const current = confirmed?.round === round && confirmed.nodeStore === last?.storeId ? confirmed.stage : undefined;
-      const state = holderState(record, current, presence === 'alive');
+      const state = getHolderErasureState(record, current, presence === 'alive');
       return { peerId, name, state, untouched: confirmed?.untouched ?? null };
     });
     const standby = this.deps.standby?.();
@@ -164,7 +172,7 @@ export class Erasures {
       });
     }
     const state = stage === 'ordered' ? 'pending' : stage;
-    return [{ peerId: signer.peerId, name: REPOSITORY_DOMAIN, state, untouched: untouched() }, ...nodes];
+    return [{ peerId: signer.peerId, name: REPOSITORY_FAILURE_DOMAIN, state, untouched: untouched() }, ...nodes];
   }
 
   /**
@@ -174,7 +182,8 @@ export class Erasures {
   private async reopenIfSwept(account: string): Promise<void> {
     const erasure = this.requireErasure(account);
     const isSwept = [erasure, ...(await this.confirmations(account)).values()].some(({ stage }) => stage === 'erased');
-    if (isSwept && erasure.token !== undefined) await this.accept([nextRoundOf(this.deps.signer, erasure.token)]);
+    if (isSwept && erasure.token !== undefined)
+      await this.accept([signNextErasureRound(this.deps.signer, erasure.token)]);
   }
 
   /**
@@ -188,9 +197,9 @@ export class Erasures {
     const entry = await directory.byId(account);
     const home = entry && registry.get(entry.home)?.record;
     const records = registry.list().map(({ record }) => record);
-    const institution = institutionInCharge(own, home?.name, records);
+    const institution = getErasingInstitution(own, home?.name, records);
     if (members.institutionOf(peer) !== institution) throw erasureErrors('other-institution', { institution });
-    if (home !== undefined && !hasLeft(home) && isTooOld(home)) {
+    if (home !== undefined && !hasMemberLeft(home) && isTooOldForErasure(home)) {
       throw erasureErrors('older-home', { home: home.name, version: home.version });
     }
   }
@@ -199,25 +208,31 @@ export class Erasures {
     const { store, directory, repository, registry, members } = this.deps;
     const known = (await directory.byId(account)) ?? (await repository.newestLease(account));
     if (known?.origin !== undefined) return members.institutionOf(known.origin);
-    const creator = registry.list().find(({ record }) => record.nodeNumber === nodeNumberOf(account));
+    const creator = registry.list().find(({ record }) => record.nodeNumber === getNodeNumberFromId(account));
     if (creator !== undefined) return known && creator.record.name;
     // The account was created before its node joined, and only that node has written under epoch 0.
     const writers = new Set<string | undefined>();
-    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.segment, below(`${account}/${numberKey(0)}`))) {
-      writers.add(members.institutionOf(segmentRow.parse(readJson(bytes)).node));
+    for await (const [, bytes] of store.iterate(
+      LOG_NAMESPACE.segment,
+      keyRangeUnder(`${account}/${toSortableKey(0)}`),
+    )) {
+      writers.add(members.institutionOf(segmentRowSchema.parse(readJson(bytes)).node));
     }
     return writers.size === 1 ? [...writers][0] : undefined;
   }
 
   private async confirmations(account: string): Promise<Map<string, Confirmation>> {
     const found = new Map<string, Confirmation>();
-    for await (const [key, bytes] of this.deps.store.iterate(NAMESPACES.erasures, below(account))) {
+    for await (const [key, bytes] of this.deps.store.iterate(
+      COORDINATOR_STORE_NAMESPACES.erasures,
+      keyRangeUnder(account),
+    )) {
       found.set(key.slice(account.length + 1), confirmationRow.parse(readJson(bytes)));
     }
     return found;
   }
 
-  private requireErasure(account: string): Erasure {
+  private requireErasure(account: string): AccountErasureState {
     const erasure = this.deps.tombstones.get(account);
     if (erasure === undefined) throw erasureErrors('unknown-account', { account });
     return erasure;

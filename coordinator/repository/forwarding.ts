@@ -3,18 +3,18 @@
  * may be drained or lost first.
  * A home can fall behind when entries arrive that it did not write under its current lease, or when the account gets a
  * new lease. The batch that stores either also marks the account, atomically. The mark is cleared once the home has all
- * entries; unmarked accounts cost nothing. See docs/decisions/030.
+ * entries; unmarked accounts cost nothing. See docs/design/decisions/030.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
-import { NAMESPACES } from '../namespaces.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 /** Delay before forwarding: short to batch a burst of entries, and longer to let a new home fetch the log itself. */
 const DELAY_MS = { entries: 1000, lease: 30_000 };
@@ -25,10 +25,14 @@ const HOME_CONCURRENCY = 16;
 /** Key of a `meta` row that is absent if the store was written without forwarding marks. */
 const KEEPS_MARKS = 'forwarding';
 /** Store operation that makes the next start mark every account for forwarding. */
-export const FORWARD_ALL: StoreOp = { ns: NAMESPACES.meta, key: KEEPS_MARKS, delete: true };
+export const FORWARD_ALL_ACCOUNTS_OP: StoreOp = {
+  ns: COORDINATOR_STORE_NAMESPACES.meta,
+  key: KEEPS_MARKS,
+  delete: true,
+};
 const MARKS_PER_BATCH = 1000;
 
-export interface ForwardingDeps {
+export interface LogEntryForwarderDeps {
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
   /** Every account of which the repository has entries. */
   accounts: () => AsyncIterable<string>;
@@ -51,25 +55,26 @@ interface Mark {
   failures: number;
 }
 
-export class Forwarding implements Part {
+export class LogEntryForwarder implements LifecycleService {
   private readonly marks = new Map<string, Mark>();
   /** Accounts that wait for a home to be reachable, by its PeerId. */
   private readonly parked = new Map<string, Set<string>>();
   /** Allows one transfer per home node, so that a hanging node occupies only one slot. */
-  private readonly homeLocks = new Turns();
-  private readonly transferLimit = new Limit(HOME_CONCURRENCY);
-  private readonly background: Background;
+  private readonly homeLocks = new KeyedMutex();
+  private readonly transferLimit = new Semaphore(HOME_CONCURRENCY);
+  private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: ForwardingDeps) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: LogEntryForwarderDeps) {
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
     const { store, onPeerChange } = this.deps;
-    if ((await store.get(NAMESPACES.meta, KEEPS_MARKS)) === undefined) await this.markAll();
+    if ((await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEEPS_MARKS)) === undefined) await this.markAll();
     this.release = onPeerChange((peer) => this.unpark(peer));
-    for await (const [account] of store.iterate(NAMESPACES.forwarding)) this.schedule(account, DELAY_MS.entries);
+    for await (const [account] of store.iterate(COORDINATOR_STORE_NAMESPACES.forwarding))
+      this.schedule(account, DELAY_MS.entries);
   }
 
   async stop(): Promise<void> {
@@ -93,7 +98,7 @@ export class Forwarding implements Part {
     for await (const account of accounts()) {
       if (ops.push(markOp(account)) === MARKS_PER_BATCH) await store.commit(ops.splice(0));
     }
-    await store.commit([...ops, { ns: NAMESPACES.meta, key: KEEPS_MARKS, value: '' }]);
+    await store.commit([...ops, { ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEEPS_MARKS, value: '' }]);
   }
 
   private schedule(account: string, delayMs: number): void {
@@ -126,7 +131,7 @@ export class Forwarding implements Part {
       const isDone = home === undefined || (await this.forward(account, home, signal));
       mark.failures = 0;
       if (!isDone || mark.dueAt !== undefined) return;
-      await store.commit([{ ns: NAMESPACES.forwarding, key: account, delete: true }]);
+      await store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.forwarding, key: account, delete: true }]);
       if (mark.dueAt === undefined) this.marks.delete(account);
     } catch (error) {
       if (signal.aborted) return;
@@ -135,7 +140,7 @@ export class Forwarding implements Part {
         { account, reason: describeError(error) },
         'failed to forward log entries to the home node; will retry',
       );
-      this.schedule(account, pauseAfter(mark.failures++, RETRY));
+      this.schedule(account, getExponentialDelayMs(mark.failures++, RETRY));
     } finally {
       mark.isUnderWay = false;
       this.setTimer(account, mark);
@@ -171,5 +176,5 @@ export class Forwarding implements Part {
 }
 
 function markOp(account: string): StoreOp {
-  return { ns: NAMESPACES.forwarding, key: account, value: '' };
+  return { ns: COORDINATOR_STORE_NAMESPACES.forwarding, key: account, value: '' };
 }

@@ -4,10 +4,14 @@
  * earlier changes are unknown until their node delivers them.
  */
 
-import { type SegmentKey, segmentKeyText } from '../../protocol/account/entry.js';
-import { countThings, type Thing, type ThingCounts } from '../../protocol/account/things.js';
+import {
+  type ChangedObject,
+  type ChangedObjectCounts,
+  countChangedObjects,
+} from '../../protocol/account/changed-objects.js';
+import { formatSegmentKey, type SegmentKey } from '../../protocol/account/entry.js';
 import type { AccountHead } from '../../protocol/calls/register.js';
-import type { Vector } from '../../protocol/log/segment.js';
+import type { VersionVector } from '../../protocol/log/segment.js';
 
 const ACCOUNTS_MAX = 100_000;
 /** Maximum segments tracked per account. Frequent restarts create many; the latest are retained. */
@@ -20,16 +24,16 @@ interface Head {
   peer: string;
   seq: number;
   /** The items changed in this segment, or undefined if the node does not report them. */
-  things: Map<string, Thing & { seq: number }> | undefined;
+  things: Map<string, ChangedObject & { seq: number }> | undefined;
 }
 
-export interface Missing {
+export interface MissingChangeCounts {
   /** Number of changed items, or of log entries if the node did not report items. */
   changes: number;
-  things: ThingCounts;
+  things: ChangedObjectCounts;
 }
 
-export class Heads {
+export class ReportedLogHeads {
   /** Account → segment → head, ordered from least to most recently reported. */
   private readonly accounts = new Map<string, Map<string, Head>>();
 
@@ -38,7 +42,7 @@ export class Heads {
       const segments = this.accounts.get(key.account) ?? new Map<string, Head>();
       this.accounts.delete(key.account);
       this.accounts.set(key.account, segments);
-      const name = segmentKeyText(key);
+      const name = formatSegmentKey(key);
       const known = segments.get(name);
       if (known === undefined || known.seq < seq) {
         segments.set(name, { peer, seq, things: things && mergeItems(known?.things, things) });
@@ -51,7 +55,7 @@ export class Heads {
 
   /** Whether the registered process of this peer has reported writing the segment. */
   isToldBy(peer: string, key: SegmentKey): boolean {
-    return this.accounts.get(key.account)?.get(segmentKeyText(key))?.peer === peer;
+    return this.accounts.get(key.account)?.get(formatSegmentKey(key))?.peer === peer;
   }
 
   /** The last seq of each segment that this peer has announced for the account. */
@@ -61,8 +65,8 @@ export class Heads {
   }
 
   /** Returns, by PeerId, the user-visible changes that nodes have reported and that `vector` lacks. */
-  missing(account: string, vector: Vector): Map<string, Missing> {
-    const lacking = new Map<string, { unnamed: number; things: Thing[] }>();
+  missing(account: string, vector: VersionVector): Map<string, MissingChangeCounts> {
+    const lacking = new Map<string, { unnamed: number; things: ChangedObject[] }>();
     for (const [segment, { peer, seq, things }] of this.accounts.get(account) ?? []) {
       const has = vector[segment]?.seq ?? 0;
       if (seq <= has) continue;
@@ -71,9 +75,9 @@ export class Heads {
       if (things === undefined) lacks.unnamed += seq - has;
       else for (const thing of things.values()) if (thing.seq > has) lacks.things.push(thing);
     }
-    const missing = new Map<string, Missing>();
+    const missing = new Map<string, MissingChangeCounts>();
     for (const [peer, { unnamed, things }] of lacking) {
-      const counts = countThings(things);
+      const counts = countChangedObjects(things);
       const changes = unnamed + Object.values(counts).reduce((sum, count) => sum + count, 0);
       if (changes > 0) missing.set(peer, { changes, things: counts });
     }
@@ -83,9 +87,9 @@ export class Heads {
 
 function mergeItems(
   known: Head['things'],
-  updates: readonly (Thing & { seq: number })[],
-): Map<string, Thing & { seq: number }> {
-  const things = known ?? new Map<string, Thing & { seq: number }>();
+  updates: readonly (ChangedObject & { seq: number })[],
+): Map<string, ChangedObject & { seq: number }> {
+  const things = known ?? new Map<string, ChangedObject & { seq: number }>();
   for (const thing of updates) {
     const name = `${thing.kind}/${thing.id}`;
     things.delete(name);

@@ -1,11 +1,11 @@
 /** How much of an account's log the repository has, and which changes nodes have announced that it lacks. */
 import type { Account } from '../directory/directory.js';
 import type { Registry } from '../members/registry.js';
-import type { Heads } from './heads.js';
+import type { ReportedLogHeads } from './heads.js';
 import type { Repository } from './repository.js';
 
 export interface LogGapsDeps {
-  heads: Pick<Heads, 'missing'>;
+  heads: Pick<ReportedLogHeads, 'missing'>;
   registry: Pick<Registry, 'get'>;
   repository: Pick<Repository, 'accounts'>;
 }
@@ -16,7 +16,7 @@ const WAITING_MAX = 64;
  * Counts the account's changes that exist only on unreachable nodes. Undefined if its home is away or has not
  * registered since startup.
  */
-export async function missingOf(
+export async function countStrandedChanges(
   { heads, registry, repository }: LogGapsDeps,
   { account, home }: Account,
 ): Promise<number | undefined> {
@@ -25,12 +25,19 @@ export async function missingOf(
   return [...missing].reduce((sum, [peer, { changes }]) => sum + (registry.get(peer)?.routable ? 0 : changes), 0);
 }
 
-export async function logEntries({ repository }: Pick<LogGapsDeps, 'repository'>, account: string): Promise<number> {
+export async function countRepositoryLogEntries(
+  { repository }: Pick<LogGapsDeps, 'repository'>,
+  account: string,
+): Promise<number> {
   return Object.values(await repository.accounts.vector(account)).reduce((sum, { seq }) => sum + seq, 0);
 }
 
 /** Lists the nodes, other than `except`, that have changes to the account that the repository lacks. */
-export async function waitingFor({ heads, registry, repository }: LogGapsDeps, account: string, except: string) {
+export async function listNodesWithStrandedChanges(
+  { heads, registry, repository }: LogGapsDeps,
+  account: string,
+  except: string,
+) {
   const missing = heads.missing(account, await repository.accounts.vector(account));
   missing.delete(except);
   return [...missing]

@@ -7,13 +7,13 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
-import type { Terms } from '../directory/terms.js';
-import { NAMESPACES } from '../namespaces.js';
+import type { CoordinatorTerms } from '../directory/terms.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export interface LossesDeps {
+export interface LostFileTrackerDeps {
   store: Pick<Store, 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'> };
-  terms: Pick<Terms, 'renewStore'>;
+  terms: Pick<CoordinatorTerms, 'renewStore'>;
   /** Called after the store id changes, so that connected members can be notified. */
   onRenewed?: () => void;
   log: Logger;
@@ -21,15 +21,15 @@ export interface LossesDeps {
 
 const WRITE_BATCH_SIZE = 4096;
 
-export class Losses {
+export class LostFileTracker {
   /** Ids of the lost files for which the store id has already been changed. */
   private readonly known = new Set<string>();
   private seen = 0;
 
-  constructor(private readonly deps: LossesDeps) {}
+  constructor(private readonly deps: LostFileTrackerDeps) {}
 
   async start(): Promise<void> {
-    for await (const [blob] of this.deps.store.iterate(NAMESPACES.lost)) this.known.add(blob);
+    for await (const [blob] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.lost)) this.known.add(blob);
     await this.renewForNew();
   }
 
@@ -39,7 +39,7 @@ export class Losses {
     // Wait for the bucket comparison to finish; until then, lost files appear to be present.
     if (isUnderWay) return;
     const recovered = [...this.known].filter((blob) => blobs.has(blob));
-    await this.write(recovered.map((key) => ({ ns: NAMESPACES.lost, key, delete: true })));
+    await this.write(recovered.map((key) => ({ ns: COORDINATOR_STORE_NAMESPACES.lost, key, delete: true })));
     for (const blob of recovered) this.known.delete(blob);
     if (missing > this.seen) await this.renewForNew();
     this.seen = missing;
@@ -53,7 +53,7 @@ export class Losses {
     // Change the store id before recording the losses, so that a crash at worst changes it twice.
     await terms.renewStore();
     onRenewed?.();
-    await this.write(lost.map(({ id }) => ({ ns: NAMESPACES.lost, key: id, value: '' })));
+    await this.write(lost.map(({ id }) => ({ ns: COORDINATOR_STORE_NAMESPACES.lost, key: id, value: '' })));
     for (const { id } of lost) this.known.add(id);
   }
 

@@ -8,24 +8,24 @@
  */
 import { z } from 'zod';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import { fetchMany } from '../../protocol/blobs/fetch-many.js';
+import { fetchBlobsConcurrently } from '../../protocol/blobs/fetch-many.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { Directory } from '../directory/directory.js';
-import type { Terms } from '../directory/terms.js';
+import type { CoordinatorTerms } from '../directory/terms.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { NAMESPACES } from '../namespaces.js';
-import { Losses, type LossesDeps } from './losses.js';
-import type { Reminders } from './reminders.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import type { DirectoryRecovery } from './directory-recovery.js';
+import { LostFileTracker, type LostFileTrackerDeps } from './losses.js';
 
 /** Access to the members' copies of the data that the repository lacks. */
-export interface Sources {
+export interface RepositoryRebuildSources {
   /** Lists the accounts whose logs the peer has. */
   accounts(peer: string, signal: AbortSignal): AsyncIterable<string>;
   /** Fetches the account's log entries that the repository lacks, and returns their number. */
@@ -35,19 +35,19 @@ export interface Sources {
   fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number>;
 }
 
-export interface RebuildDeps extends Pick<LossesDeps, 'onRenewed'> {
+export interface RepositoryRebuilderDeps extends Pick<LostFileTrackerDeps, 'onRenewed'> {
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
-  terms: Pick<Terms, 'storeId' | 'renewStore'> & Partial<Pick<Terms, 'notice'>>;
+  terms: Pick<CoordinatorTerms, 'storeId' | 'renewStore'> & Partial<Pick<CoordinatorTerms, 'notice'>>;
   directory: Pick<Directory, 'homeOf'>;
   registry: Pick<Registry, 'list' | 'get' | 'startedAtMs'>;
-  reminders: Pick<Reminders, 'fromLog'>;
-  sources: Sources;
+  reminders: Pick<DirectoryRecovery, 'fromLog'>;
+  sources: RepositoryRebuildSources;
   clock: Clock;
   log: Logger;
 }
 
-export interface RebuildOptions {
+export interface RepositoryRebuilderOptions {
   /** How long to wait after startup for home nodes to reconnect. */
   startGraceMs: number;
   bytesPerSecond: number;
@@ -95,12 +95,12 @@ interface Search {
   againAtMs: number | undefined;
 }
 
-export class Rebuild implements Part {
-  private readonly losses: Losses;
+export class RepositoryRebuilder implements LifecycleService {
+  private readonly losses: LostFileTracker;
   private search: Search | undefined;
   /** Member → when it is asked again after a failure. */
   private readonly failed = new Map<string, number>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private state: Stored | undefined;
   private readonly recovered = { logs: 0, files: 0, bytes: 0 };
   private left = 0;
@@ -109,17 +109,17 @@ export class Rebuild implements Part {
   private pacedUntilMs = 0;
 
   constructor(
-    private readonly deps: RebuildDeps,
-    private readonly options: RebuildOptions,
+    private readonly deps: RepositoryRebuilderDeps,
+    private readonly options: RepositoryRebuilderOptions,
   ) {
-    this.background = new Background({ log: deps.log });
-    this.losses = new Losses(deps);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.losses = new LostFileTracker(deps);
   }
 
   /** Detects losses and starts the rebuild. Must run before members register, since they are told the store id. */
   async start(): Promise<void> {
     const { store, repository, terms, clock } = this.deps;
-    const before = stored.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
+    const before = stored.optional().parse(readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
     const damaged = repository.blobs.damaged().length;
     // Without saved state, the data folder is new or from an older version, so assume that nothing was lost.
     const state = before ?? { storeId: terms.storeId, since: clock.now(), asked: [], damaged, isOver: true };
@@ -218,7 +218,7 @@ export class Rebuild implements Part {
   }
 
   private async save(state: Stored): Promise<void> {
-    await this.deps.store.commit([{ ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(state) }]);
+    await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.meta, key: KEY, value: JSON.stringify(state) }]);
     this.state = state;
   }
 
@@ -292,7 +292,7 @@ export class Rebuild implements Part {
       const { holders, answers } = await this.holdersOf(some, signal);
       isAnswered &&= answers === available.length;
       const files = some.map((blob) => ({ blob }));
-      await fetchMany(files, signal, async ({ blob }, stop) => {
+      await fetchBlobsConcurrently(files, signal, async ({ blob }, stop) => {
         const peers = holders.get(blob);
         if (peers === undefined) this.nowhere += 1;
         else if (await this.fetchFile(blob, peers, stop)) this.left -= 1;
@@ -321,7 +321,7 @@ export class Rebuild implements Part {
   ): Promise<{ holders: Map<string, string[]>; answers: number }> {
     const holders = new Map<string, string[]>();
     let answers = 0;
-    const limit = new Limit(QUERY_CONCURRENCY);
+    const limit = new Semaphore(QUERY_CONCURRENCY);
     const ask = async (peer: string) => {
       if (signal.aborted) return;
       try {

@@ -3,10 +3,10 @@
  * could reference it have reported. Held only in memory, so after a restart each member counts as late until its first
  * heartbeat.
  */
-import { inOrder, type Report } from '../../protocol/deletion/verdict.js';
+import { type MemberWriteWatermark, sortReportsOldestFirst } from '../../protocol/deletion/decision.js';
 import type { Registry } from '../members/registry.js';
 
-export class Reports {
+export class MemberLogDeliveryReports {
   private readonly written = new Map<string, { until: number; storeId: string }>();
 
   constructor(
@@ -38,10 +38,10 @@ export class Reports {
    * loss, a report counts only once the logs that the member holds for others are recovered too. `instead` can override
    * a member's report.
    */
-  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): Report[] {
+  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): MemberWriteWatermark[] {
     const storeId = this.deps.storeId();
     const { doubts } = this.deps;
-    const reports: Report[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
+    const reports: MemberWriteWatermark[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
     for (const { peerId, name, state } of this.deps.registry.rows()) {
       if (state === 'revoked' || state === 'drained') continue;
       if (state === 'joined' && !doubts?.isFromBefore(peerId)) continue;
@@ -49,6 +49,6 @@ export class Reports {
       const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
       reports.push({ name, until: counts ? written.until : undefined });
     }
-    return inOrder(reports);
+    return sortReportsOldestFirst(reports);
   }
 }

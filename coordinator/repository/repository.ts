@@ -4,35 +4,35 @@
  * nodes. It serves no users, and is a preferred but optional holder in its own failure domain.
  */
 
-import type { BlobAccess } from '../../protocol/blobs/access.js';
+import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import type { FastLane } from '../../protocol/blobs/fast-lane.js';
-import type { Bucket } from '../../protocol/blobs/offsite.js';
+import type { Bucket } from '../../protocol/blobs/bucket-storage.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { type LogExchangePolicy, serveLog } from '../../protocol/log/exchange.js';
-import { MEMORY_BYTES, viewRecordsIn } from '../../protocol/log/memory-bound.js';
+import { type LogExchangePolicy, serveAccountLogProtocol } from '../../protocol/log/exchange.js';
+import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
-import { whyNotOrigin } from '../../protocol/log/origin.js';
-import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
+import { findAccountOriginProblem } from '../../protocol/log/origin.js';
+import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
-import type { BlobRules } from '../../protocol/placement/blob-rules.js';
+import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { checkSegmentLease } from '../../protocol/trust/guest-lease.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { isInstitutionLog, isStandaloneLog } from '../../protocol/trust/institution.js';
 import type { Lease } from '../../protocol/trust/lease.js';
 import type { MemberList } from '../../protocol/trust/members.js';
+import { checkSegmentLease } from '../../protocol/trust/temporary-home-lease.js';
 import type { Directory } from '../directory/directory.js';
 import type { Registry } from '../members/registry.js';
-import type { Forwarding } from './forwarding.js';
-import type { Heads } from './heads.js';
+import type { LogEntryForwarder } from './forwarding.js';
+import type { ReportedLogHeads } from './heads.js';
 
 export interface RepositoryDeps {
   store: Store;
@@ -41,16 +41,16 @@ export interface RepositoryDeps {
   log: Logger;
   signer: Signer;
   host: Pick<Host, 'handle'>;
-  fastLane?: Pick<FastLane, 'serve'>;
+  fastLane?: Pick<FastTransferChannel, 'serve'>;
   openBlobs: typeof openBlobStore;
   /** The S3 bucket for files. If undefined, they are stored in the local folder. */
   bucket?: Bucket | undefined;
   members: Pick<MemberList, 'admits'>;
   directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
-  forwarding?: Pick<Forwarding, 'mark'>;
-  heads?: Pick<Heads, 'isToldBy'>;
+  forwarding?: Pick<LogEntryForwarder, 'mark'>;
+  heads?: Pick<ReportedLogHeads, 'isToldBy'>;
   registry: Pick<Registry, 'get'>;
-  blobRules?: BlobRules;
+  blobRules?: BlobPlacementRules;
   isStandby?(peer: string): boolean;
   isErased?: ((account: string) => boolean) | undefined;
 }
@@ -69,7 +69,7 @@ export interface RepositoryOptions {
   minFreeBytes: number;
 }
 
-export class Repository implements Part {
+export class Repository implements LifecycleService {
   private opened: { blobs: BlobStore; accounts: AccountLog } | undefined;
 
   constructor(
@@ -87,7 +87,7 @@ export class Repository implements Part {
 
   async start(): Promise<void> {
     const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding, heads } = this.deps;
-    const { storeFolder, memoryBytes = MEMORY_BYTES } = this.options;
+    const { storeFolder, memoryBytes = ACCOUNT_CACHE_BYTES_DEFAULT } = this.options;
     const blobs = await openBlobs({ store, clock, random, log, bucket }, this.options);
     const accounts = await openAccountLog(
       {
@@ -99,7 +99,7 @@ export class Repository implements Part {
         leases: { current: () => undefined },
         // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
         isErased: (account) => isStandaloneLog(account) || this.deps.isErased?.(account) === true,
-        trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
+        trust: createSegmentAuthenticator({ signer, coordinator: () => signer.peerId }),
         withReceived: (key, node) => {
           // A clone of the home's data folder writes under the same lease, so check that the registered process wrote
           // the segment.
@@ -107,7 +107,7 @@ export class Repository implements Part {
           return isAtHome ? [] : (forwarding?.mark(key.account, 'entries') ?? []);
         },
       },
-      { folder: storeFolder, viewRecordsMax: viewRecordsIn(memoryBytes) },
+      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(memoryBytes) },
     );
     await blobs.start?.();
     await accounts.start?.();
@@ -119,7 +119,7 @@ export class Repository implements Part {
         return options.storeId();
       },
     };
-    await serveLog({
+    await serveAccountLogProtocol({
       host,
       log: accounts,
       store,
@@ -162,7 +162,7 @@ export class Repository implements Part {
    */
   async whyNotStored({ account, node }: { account: string; node: string }): Promise<string | undefined> {
     const known = (await this.deps.directory.byId(account)) ?? (await this.newestLease(account));
-    return whyNotOrigin({ node, pusher: '' }, known);
+    return findAccountOriginProblem({ node, pusher: '' }, known);
   }
 
   /**
@@ -196,12 +196,14 @@ export class Repository implements Part {
       mayPush: (peer) => this.getRejection(peer),
       // Skip the origin check for an erased account, whose entries the log drops anyway.
       mayStore: async (peer, { account, node }) =>
-        this.deps.isErased?.(account) ? undefined : whyNotOrigin({ node, pusher: peer }, await directory.byId(account)),
+        this.deps.isErased?.(account)
+          ? undefined
+          : findAccountOriginProblem({ node, pusher: peer }, await directory.byId(account)),
     };
   }
 
   /** The access policy for blobs: a member may fetch any blob whose id it knows, unless placement rules forbid it. */
-  private blobAccess(): BlobAccess {
+  private blobAccess(): BlobAccessPolicy {
     const decide = (peer: string) => {
       const reason = this.getRejection(peer);
       return reason === undefined ? ({ allowed: true } as const) : ({ allowed: false, reason } as const);

@@ -1,13 +1,13 @@
 /**
  * Decides whether the active coordinator may make changes that cannot be merged after a split: new names, invitations,
- * receipts and deletions. See docs/decisions/082-election.md.
+ * receipts and deletions. See docs/design/decisions/082-election.md.
  */
 
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
-import { allowsUpgrade } from '../../protocol/wire/versions.js';
-import type { Seat } from '../directory/seat.js';
+import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
+import type { CoordinatorMachine } from '../directory/seat.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 
@@ -21,12 +21,12 @@ export function isVoter({ state }: Pick<PeerRecord, 'state'>): boolean {
   return state === 'joining' || state === 'serving' || state === 'draining';
 }
 
-export function majorityOf(members: number): number {
+export function getMajoritySize(members: number): number {
   return members === 0 ? 0 : Math.floor(members / 2) + 1;
 }
 
-export interface AuthorityDeps {
-  seat: Seat;
+export interface CoordinatorQuorumDeps {
+  seat: CoordinatorMachine;
   registry: Pick<Registry, 'list'>;
   holdsLease(): boolean;
   /** Whether the standby is currently confirming changes. */
@@ -34,8 +34,8 @@ export interface AuthorityDeps {
   clock: Clock;
 }
 
-export class Authority {
-  constructor(private readonly deps: AuthorityDeps) {}
+export class CoordinatorQuorum {
+  constructor(private readonly deps: CoordinatorQuorumDeps) {}
 
   get isHeld(): boolean {
     return this.allows('decision');
@@ -51,7 +51,7 @@ export class Authority {
     if (seat.partner === undefined) return true;
     if (this.isLeased && (what !== 'name' || this.deps.isFollowed())) return true;
     const { heard, members } = this.contact();
-    return heard >= majorityOf(members);
+    return heard >= getMajoritySize(members);
   }
 
   private get isLeased(): boolean {
@@ -90,7 +90,7 @@ export class Authority {
  * Checks that all members are new enough to store terms and hold changes for the standby.
  * @throws `standby/older-members`
  */
-export function requireUpgraded(members: readonly PeerRecord[]): void {
-  const older = members.filter((record) => !allowsUpgrade(record)).map(({ name }) => name);
+export function requireUpgradedMembers(members: readonly PeerRecord[]): void {
+  const older = members.filter((record) => !isMemberReadyForVersion030(record)).map(({ name }) => name);
   if (older.length > 0) throw standbyErrors('older-members', { names: older.join(', ') });
 }

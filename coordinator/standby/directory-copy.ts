@@ -4,20 +4,26 @@
  */
 
 import type { DirectoryRow, FeedCursor, FeedLag, FeedPoll } from '../../protocol/calls/standby.js';
-import { followCalls, inStandbyPages, standbyErrors } from '../../protocol/calls/standby.js';
+import { splitIntoStandbyPages, standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import type { Range, Store, StoreOp } from '../../protocol/runtime/store/store.js';
+import type { Store, StoreKeyRange, StoreOp } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { call } from '../../protocol/wire/rpc.js';
-import { givesNumber, mergedCounters } from '../directory/counters.js';
-import type { Seat } from '../directory/seat.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import { isCounterWrite, mergeCounters } from '../directory/counters.js';
+import type { CoordinatorMachine } from '../directory/seat.js';
 import type { SignedRowDeps } from './rows.js';
-import { COPIED_NAMESPACES, copiedRows, isCopiedRow, MERGED_NAMESPACES, mergeSignedRow } from './rows.js';
+import {
+  isRowReplicatedToStandby,
+  iterateReplicatedRows,
+  mergeSignedRow,
+  STANDBY_MERGED_NAMESPACES,
+  STANDBY_REPLICATED_NAMESPACES,
+} from './rows.js';
 
-export interface DirectoryCopyDeps extends SignedRowDeps {
+export interface StandbyDirectoryReplicaDeps extends SignedRowDeps {
   host: Pick<Host, 'openStream'>;
-  seat: Seat;
+  seat: CoordinatorMachine;
   store: Store;
   clock: Clock;
 }
@@ -25,14 +31,14 @@ export interface DirectoryCopyDeps extends SignedRowDeps {
 /** Timeout of one poll. On a slow link, a page of changes can take longer than a heartbeat interval. */
 const POLL_TIMEOUT_MS = 10_000;
 
-export class DirectoryCopy {
+export class StandbyDirectoryReplica {
   /** The status in the active coordinator's latest response. */
   heard: { atMs: number; hasAuthority: boolean; repositoryLag: FeedLag } | undefined;
   /** When the replica was last fully up to date. */
   caughtUpAtMs: number | undefined;
   private cursor: FeedCursor | undefined;
 
-  constructor(private readonly deps: DirectoryCopyDeps) {}
+  constructor(private readonly deps: StandbyDirectoryReplicaDeps) {}
 
   /** Acknowledges the stored changes, long-polls for new ones and saves them. */
   async advance(signal: AbortSignal): Promise<void> {
@@ -41,7 +47,7 @@ export class DirectoryCopy {
     let poll: FeedPoll = { after: this.cursor, isStored: true };
     for (let more = true; more; ) {
       const page = await within(clock, POLL_TIMEOUT_MS, signal, (limit) =>
-        call(host, key.peerId, followCalls.directory, poll, limit),
+        callPeer(host, key.peerId, standbyReplicationCalls.directory, poll, limit),
       );
       await seat.hear(page.roster);
       if (seat.check(page.roster).term < seat.term) throw standbyErrors('superseded', { term: seat.term });
@@ -64,12 +70,12 @@ export class DirectoryCopy {
     const { host, key, seat, clock } = this.deps;
     const pending: DirectoryRow[] = [];
     this.caughtUpAtMs = undefined;
-    for (const ns of COPIED_NAMESPACES) {
+    for (const ns of STANDBY_REPLICATED_NAMESPACES) {
       for (let after: string | undefined = ''; after !== undefined; ) {
-        const { rows }: { rows: DirectoryRow[] } = await call(
+        const { rows }: { rows: DirectoryRow[] } = await callPeer(
           host,
           key.peerId,
-          followCalls.rows,
+          standbyReplicationCalls.rows,
           { ns, after },
           signal,
         );
@@ -90,23 +96,23 @@ export class DirectoryCopy {
    */
   private async compare(
     ns: string,
-    range: Range,
+    range: StoreKeyRange,
     theirs: DirectoryRow[],
     signal: AbortSignal,
   ): Promise<Iterable<DirectoryRow>> {
     const { host, key, store } = this.deps;
     const changes = new Map(theirs.map((row) => [row.key, row]));
     const replaced: DirectoryRow[] = [];
-    for await (const own of copiedRows(store, ns, range)) {
+    for await (const own of iterateReplicatedRows(store, ns, range)) {
       const other = changes.get(own.key) ?? { ...own, value: null };
       if (other.value === own.value) changes.delete(own.key);
       else {
         changes.set(own.key, other);
-        if (MERGED_NAMESPACES.includes(ns)) replaced.push(own);
+        if (STANDBY_MERGED_NAMESPACES.includes(ns)) replaced.push(own);
       }
     }
-    for await (const rows of inStandbyPages(replaced))
-      await call(host, key.peerId, followCalls.merge, { rows }, signal);
+    for await (const rows of splitIntoStandbyPages(replaced))
+      await callPeer(host, key.peerId, standbyReplicationCalls.merge, { rows }, signal);
     return changes.values();
   }
 
@@ -114,14 +120,14 @@ export class DirectoryCopy {
     const { store } = this.deps;
     const ops: StoreOp[] = [];
     for (const row of new Map(rows.map((one) => [`${one.ns}/${one.key}`, one])).values()) {
-      if (!isCopiedRow(row) || (await mergeSignedRow(this.deps, row))) continue;
+      if (!isRowReplicatedToStandby(row) || (await mergeSignedRow(this.deps, row))) continue;
       const { ns, key, value } = row;
       if (value === null) ops.push({ ns, key, delete: true });
       else
         ops.push({
           ns,
           key,
-          value: givesNumber({ ns, key, value }) ? mergedCounters(await store.get(ns, key), value) : value,
+          value: isCounterWrite({ ns, key, value }) ? mergeCounters(await store.get(ns, key), value) : value,
         });
     }
     await store.commit(ops);

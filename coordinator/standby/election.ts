@@ -1,13 +1,13 @@
-/** Automatic failover through a leader key with a lease. See docs/decisions/082-election.md. */
+/** Automatic failover through a leader key with a lease. See docs/design/decisions/082-election.md. */
 
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Seat } from '../directory/seat.js';
+import type { CoordinatorMachine } from '../directory/seat.js';
 
 export interface LeaderRecord {
   value: string;
@@ -30,7 +30,7 @@ export interface ElectionStatus {
 }
 
 export interface ElectionDeps {
-  seat: Seat;
+  seat: CoordinatorMachine;
   leaderKey: LeaderKey;
   /** Decides whether the standby should take over. Called while no machine holds the leader key. */
   shouldTakeOver(signal: AbortSignal): Promise<boolean>;
@@ -47,8 +47,8 @@ const ACCEPTANCE_MS = 30_000;
 
 const leaderValue = z.object({ seat: z.number(), roster: z.string() });
 
-export class Election implements Part {
-  private readonly background: Background;
+export class Election implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private lease = { term: 0, untilMs: 0 };
   private unacceptedSinceMs: number | undefined;
   private problem: string | null = null;
@@ -57,7 +57,7 @@ export class Election implements Part {
     private readonly deps: ElectionDeps,
     private readonly options: { leaseMs: number },
   ) {
-    this.background = new Background(deps);
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {

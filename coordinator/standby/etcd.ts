@@ -5,9 +5,9 @@ import https from 'node:https';
 import { z } from 'zod';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { printable, reasonText } from '../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
-import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import { getErrorMessage, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
+import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
 import type { CoordinatorOptions } from '../options.js';
 import type { LeaderKey, LeaderRecord } from './election.js';
 
@@ -83,14 +83,14 @@ export class EtcdLeaderKey implements LeaderKey {
       const url = new URL(`/v3/${path}`, endpoints[this.endpoint]);
       try {
         const text = await within(this.deps.clock, REQUEST_MS, signal, (limit) =>
-          orAborted(this.postAsUser(url, body, limit), limit),
+          raceWithAbortSignal(this.postAsUser(url, body, limit), limit),
         );
-        const { data, problem } = check(schema, JSON.parse(text));
-        if (problem !== undefined) throw new Error(`unexpected response from etcd (${sentenceOf(problem)})`);
+        const { data, problem } = validateWithSchema(schema, JSON.parse(text));
+        if (problem !== undefined) throw new Error(`unexpected response from etcd (${formatSchemaProblem(problem)})`);
         return data;
       } catch (error) {
         signal.throwIfAborted();
-        reasons.push(`${url.host}: ${printable(reasonText(error))}`);
+        reasons.push(`${url.host}: ${sanitiseForDisplay(getErrorMessage(error))}`);
         this.endpoint = (this.endpoint + 1) % endpoints.length;
       }
     }

@@ -13,13 +13,13 @@ import { randomHex } from '../../protocol/runtime/random.js';
 import type { StoreOp } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { directoryRow, isCopiedRow } from './rows.js';
+import { isRowReplicatedToStandby, toDirectoryRow } from './rows.js';
 
 const ITEMS_MAX = 100_000;
 /** Long-poll timeout. The empty response doubles as the heartbeat between the two machines. */
 const POLL_MS = 2000;
 /** The other coordinator machine counts as disconnected after this long without contact. */
-export const PARTNER_SILENT_MS = 5000;
+export const STANDBY_CONTACT_TIMEOUT_MS = 5000;
 
 export class ChangeFeed<T> {
   private name: string | undefined;
@@ -38,7 +38,7 @@ export class ChangeFeed<T> {
   }
 
   get isFollowed(): boolean {
-    return this.polledAtMs !== undefined && this.deps.clock.monotonic() - this.polledAtMs < PARTNER_SILENT_MS;
+    return this.polledAtMs !== undefined && this.deps.clock.monotonic() - this.polledAtMs < STANDBY_CONTACT_TIMEOUT_MS;
   }
 
   get lag(): FeedLag {
@@ -128,7 +128,8 @@ export class StandbyFeeds {
     if (!this.directory.isOpen && !this.repository.isOpen) return;
     for (const op of ops) {
       const { ns, key } = op;
-      if (isCopiedRow(op)) this.directory.add(directoryRow(ns, key, 'value' in op ? op.value : undefined));
+      if (isRowReplicatedToStandby(op))
+        this.directory.add(toDirectoryRow(ns, key, 'value' in op ? op.value : undefined));
       if (ns === EVICTED_NAMESPACE) this.repository.add({ kind: 'log', id: key });
       if (ns !== RULES_NAMESPACE) continue;
       // A node-level rule can affect any account, so it forces a full comparison.

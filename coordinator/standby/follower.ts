@@ -3,27 +3,27 @@
  * erasures.
  */
 
-import type { UntouchedCopies } from '../../protocol/calls/erasure.js';
-import { confirmedStage, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
-import { followCalls, standbyErrors } from '../../protocol/calls/standby.js';
-import type { Erasure, Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { UnerasedBackups } from '../../protocol/calls/erasure.js';
+import { confirmedErasureStageSchema, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
+import { standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
+import type { AccountErasureState, Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import type { PauseBounds } from '../../protocol/runtime/waiting/backoff.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import type { BackoffLimits } from '../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { rosterAddresses } from '../../protocol/trust/roster.js';
-import { call } from '../../protocol/wire/rpc.js';
-import type { DirectoryCopy } from './directory-copy.js';
-import type { RepositoryCopy } from './repository-copy.js';
-import type { SurveyDeps } from './survey.js';
-import { exchangeRosters, storedVoters, surveyRosters } from './survey.js';
+import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import type { StandbyDirectoryReplica } from './directory-copy.js';
+import type { StandbyRepositoryReplica } from './repository-copy.js';
+import type { CoordinatorListPollDeps } from './survey.js';
+import { exchangeCoordinatorLists, pollCoordinatorLists, readVotingMembers } from './survey.js';
 
 const RETRY = { firstMs: 250, mostMs: 5000 };
 const REPOSITORY_RETRY = { firstMs: 500, mostMs: 60_000 };
@@ -31,28 +31,28 @@ const ATTACH_MS = 10_000;
 /** The standby asks the members for the coordinator's address after every this many consecutive failures. */
 const SURVEY_EVERY = 4;
 
-export interface FollowerDeps extends SurveyDeps {
+export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
   host: Host;
   store: Store;
-  directory: DirectoryCopy;
-  repository: RepositoryCopy;
+  directory: StandbyDirectoryReplica;
+  repository: StandbyRepositoryReplica;
   tombstones: Tombstones;
   /** Returns the lobby addresses that this machine would have after promotion. */
   lobby(): string[];
-  untouched(): UntouchedCopies;
+  untouched(): UnerasedBackups;
 }
 
-export class Follower implements Part {
-  private readonly background: Background;
+export class StandbyReplicator implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private readonly problems: { directory?: string; repository?: string } = {};
   private readonly caughtUp = new Listeners();
   private isAttached = false;
-  private reported = new WeakSet<Erasure>();
+  private reported = new WeakSet<AccountErasureState>();
   private hasErasureUpdates = true;
   private release: Cancel | undefined;
 
-  constructor(private readonly deps: FollowerDeps) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: StandbyReplicatorDeps) {
+    this.background = new BackgroundTasks(deps);
   }
 
   get problem(): string | null {
@@ -78,7 +78,7 @@ export class Follower implements Part {
 
   private repeat(
     copy: 'directory' | 'repository',
-    retry: PauseBounds,
+    retry: BackoffLimits,
     step: (signal: AbortSignal, failures: number) => Promise<void>,
   ): void {
     const { clock, log } = this.deps;
@@ -93,7 +93,7 @@ export class Follower implements Part {
           const reason = describeError(error);
           if (reason !== this.problems[copy]) log.warn({ copy, reason }, 'standby replication failed');
           this.problems[copy] = reason;
-          await sleep(clock, pauseAfter(failures++, retry), signal);
+          await sleep(clock, getExponentialDelayMs(failures++, retry), signal);
         }
       }
     });
@@ -102,7 +102,7 @@ export class Follower implements Part {
   private async followDirectory(signal: AbortSignal, failures: number): Promise<void> {
     const { host, key, store, directory, clock } = this.deps;
     if (failures > 0 && failures % SURVEY_EVERY === 0)
-      await surveyRosters(this.deps, await storedVoters(store), signal);
+      await pollCoordinatorLists(this.deps, await readVotingMembers(store), signal);
     try {
       if (!this.isAttached) await within(clock, ATTACH_MS, signal, (limit) => this.attach(limit));
       await directory.advance(signal);
@@ -121,9 +121,12 @@ export class Follower implements Part {
     const { host, key, seat } = this.deps;
     if (seat.own === undefined) throw standbyErrors('not-enrolled');
     await host.connect(key.peerId, seat.partner?.addresses ?? [], signal);
-    await exchangeRosters(host, key.peerId, seat, signal);
-    const where = { addresses: rosterAddresses(host.addresses()), lobby: rosterAddresses(this.deps.lobby()) };
-    await call(host, key.peerId, followCalls.attach, { machine: seat.machine, ...where }, signal);
+    await exchangeCoordinatorLists(host, key.peerId, seat, signal);
+    const where = {
+      addresses: stripPeerIdsFromAddresses(host.addresses()),
+      lobby: stripPeerIdsFromAddresses(this.deps.lobby()),
+    };
+    await callPeer(host, key.peerId, standbyReplicationCalls.attach, { machine: seat.machine, ...where }, signal);
     this.reported = new WeakSet();
     this.hasErasureUpdates = true;
   }
@@ -131,12 +134,12 @@ export class Follower implements Part {
   private async reportErasures(signal: AbortSignal): Promise<void> {
     const { host, key, tombstones, untouched } = this.deps;
     this.hasErasureUpdates = false;
-    for (const stage of confirmedStage.options) {
+    for (const stage of confirmedErasureStageSchema.options) {
       const due = tombstones.at(stage).filter((erasure) => !this.reported.has(erasure));
       while (due.length > 0) {
         const page = due.splice(0, TOMBSTONES_PAGE_MAX);
         const accounts = page.map(({ account, round }) => ({ account, round, stage, hadFiles: false }));
-        await call(
+        await callPeer(
           host,
           key.peerId,
           erasureCalls.confirm,

@@ -3,46 +3,46 @@
  * the only copy of some. Only files referenced by a local log are fetched, so they follow the same placement rules.
  */
 import { hash } from 'node:crypto';
-import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import type { PushOutcome } from '../../protocol/blobs/push.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import type { FeedCursor, RepositoryChange } from '../../protocol/calls/standby.js';
-import { followCalls, inStandbyPages } from '../../protocol/calls/standby.js';
+import { splitIntoStandbyPages, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Eviction } from '../../protocol/placement/eviction.js';
+import type { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { call } from '../../protocol/wire/rpc.js';
-import type { Sources } from '../repository/rebuild.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import type { RepositoryRebuildSources } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 
 const TRANSFER_CONCURRENCY = 16;
 
-export async function logDigest(log: Pick<AccountLog, 'vector'>, account: string): Promise<string> {
+export async function computeAccountLogDigest(log: Pick<AccountLog, 'vector'>, account: string): Promise<string> {
   const segments = Object.entries(await log.vector(account)).map(([name, { seq }]) => `${name} ${seq}`);
   return hash('sha256', segments.sort().join());
 }
 
-export interface RepositoryCopyDeps {
+export interface StandbyRepositoryReplicaDeps {
   host: Pick<Host, 'openStream'>;
-  fastLane: Pick<FastLane, 'open'>;
+  fastLane: Pick<FastTransferChannel, 'open'>;
   key: Pick<Signer, 'peerId'>;
   repository: Pick<Repository, 'accounts' | 'blobs'>;
-  sources: Sources & { offer(peer: string, account: string, signal: AbortSignal): Promise<number> };
+  sources: RepositoryRebuildSources & { offer(peer: string, account: string, signal: AbortSignal): Promise<number> };
   tombstones: Pick<Tombstones, 'has'>;
   placement: Pick<PlacementPolicy, 'isLocalOnly'>;
-  eviction: Pick<Eviction, 'follow'>;
+  eviction: Pick<LocalOnlyDataEvictor, 'follow'>;
   clock: Clock;
   log: Logger;
 }
 
-export class RepositoryCopy {
+export class StandbyRepositoryReplica {
   private cursor: FeedCursor | undefined;
   /**
    * Files to copy for the current page of changes. Retained after a failure, because the page's entries will not arrive
@@ -50,15 +50,15 @@ export class RepositoryCopy {
    */
   private readonly files = new Set<string>();
 
-  constructor(private readonly deps: RepositoryCopyDeps) {}
+  constructor(private readonly deps: StandbyRepositoryReplicaDeps) {}
 
   /** Acknowledges the stored changes, long-polls for new ones and copies them. */
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key } = this.deps;
-    const { items, next } = await call(
+    const { items, next } = await callPeer(
       host,
       key.peerId,
-      followCalls.repository,
+      standbyReplicationCalls.repository,
       { after: this.cursor, isStored: true },
       signal,
     );
@@ -71,7 +71,7 @@ export class RepositoryCopy {
     const { repository, sources, key } = this.deps;
     await this.copyLogs(repository.accounts.accounts(), signal);
     await this.copyLogs(sources.accounts(key.peerId, signal), signal);
-    for await (const page of inStandbyPages(repository.accounts.needs.all())) {
+    for await (const page of splitIntoStandbyPages(repository.accounts.needs.all())) {
       await this.copyFiles(
         page.map(({ blob }) => blob),
         signal,
@@ -86,15 +86,16 @@ export class RepositoryCopy {
       for (const blob of blobs) this.files.add(blob);
     });
     await this.copyLogs(logs, signal).finally(release);
-    for await (const page of inStandbyPages(this.files)) await this.copyFiles(page, signal);
+    for await (const page of splitIntoStandbyPages(this.files)) await this.copyFiles(page, signal);
   }
 
   private async copyLogs(accounts: AsyncIterable<string> | Iterable<string>, signal: AbortSignal): Promise<void> {
     const { host, key, repository, sources, eviction, tombstones } = this.deps;
-    for await (const page of inStandbyPages(accounts)) {
+    for await (const page of splitIntoStandbyPages(accounts)) {
       const logs = [];
-      for (const account of page) logs.push({ account, digest: await logDigest(repository.accounts, account) });
-      const { states } = await call(host, key.peerId, followCalls.logs, { logs }, signal);
+      for (const account of page)
+        logs.push({ account, digest: await computeAccountLogDigest(repository.accounts, account) });
+      const { states } = await callPeer(host, key.peerId, standbyReplicationCalls.logs, { logs }, signal);
       for (const account of page.filter((_, index) => states[index] === 'evicted')) await eviction.follow(account);
       await forEach(page, async (account, index) => {
         if (states[index] === 'same' || states[index] === 'evicted' || tombstones.has(account)) return;
@@ -121,7 +122,7 @@ export class RepositoryCopy {
 
   private async copyFiles(blobs: string[], signal: AbortSignal): Promise<void> {
     const { host, key, repository, sources } = this.deps;
-    const { states } = await call(host, key.peerId, followCalls.files, { blobs }, signal);
+    const { states } = await callPeer(host, key.peerId, standbyReplicationCalls.files, { blobs }, signal);
     const onlyHere: string[] = [];
     await forEach(blobs, async (blob, index) => {
       const isHere = repository.blobs.has(blob);
@@ -148,7 +149,7 @@ export class RepositoryCopy {
  * Runs `work` on the items concurrently. Rejects only after all have settled, so that none overlaps the next attempt.
  */
 async function forEach<T>(items: readonly T[], work: (item: T, index: number) => Promise<void>): Promise<void> {
-  const limit = new Limit(TRANSFER_CONCURRENCY);
+  const limit = new Semaphore(TRANSFER_CONCURRENCY);
   for (const result of await Promise.allSettled(items.map((item, index) => limit.run(() => work(item, index))))) {
     if (result.status === 'rejected') throw result.reason;
   }

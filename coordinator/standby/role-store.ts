@@ -8,7 +8,7 @@ import { storeErrors } from '../../protocol/runtime/store/store-errors.js';
  * Wraps the store for one role. `onSaved` runs after each commit, before the writer continues. `close` leaves the store
  * open, but removes the role's listeners and rejects its later writes, which could corrupt the next role's data.
  */
-export function storeForRole(store: Store, folder: string, onSaved: (ops: readonly StoreOp[]) => void): Store {
+export function createRoleScopedStore(store: Store, folder: string, onSaved: (ops: readonly StoreOp[]) => void): Store {
   const releases: Cancel[] = [];
   const track = (release: Cancel) => {
     releases.push(release);

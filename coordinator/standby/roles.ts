@@ -9,19 +9,19 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { Background, type Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { Counters } from '../directory/counters.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { CoordinatorCounters } from '../directory/counters.js';
 import type { PeerRecord } from '../members/peer.js';
-import { NAMESPACES } from '../namespaces.js';
-import { FORWARD_ALL } from '../repository/forwarding.js';
-import { requireUpgraded } from './authority.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { FORWARD_ALL_ACCOUNTS_OP } from '../repository/forwarding.js';
+import { requireUpgradedMembers } from './authority.js';
 import type { StandbyStatus } from './status.js';
-import type { SurveyDeps } from './survey.js';
-import { storedVoters, surveyRosters } from './survey.js';
+import type { CoordinatorListPollDeps } from './survey.js';
+import { pollCoordinatorLists, readVotingMembers } from './survey.js';
 
 const RETRY_MS = 5000;
 /** A standby that has just started, or has just decided against a takeover, does not consider one for this long. */
@@ -33,27 +33,27 @@ export interface RunningRole {
   standbyStatus: (() => StandbyStatus) | undefined;
 }
 
-export interface Promotion {
+export interface StandbyPromotionResult {
   /** Whether the machine was promoted. False if it was already active. */
   promoted: boolean;
   term: number;
 }
 
-export interface RolesDeps<R> extends SurveyDeps {
+export interface CoordinatorRolesDeps<R> extends CoordinatorListPollDeps {
   store: Store;
   build(): Promise<R>;
 }
 
-export class CoordinatorRoles<R extends RunningRole> implements Part {
+export class CoordinatorRoles<R extends RunningRole> implements LifecycleService {
   private role: R | undefined;
   private isRunning = false;
   private noTakeoverUntilMs = 0;
-  private readonly mutex = new Limit(1);
-  private readonly background: Background;
+  private readonly mutex = new Semaphore(1);
+  private readonly background: BackgroundTasks;
   private release: Cancel | undefined;
 
-  constructor(private readonly deps: RolesDeps<R>) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: CoordinatorRolesDeps<R>) {
+    this.background = new BackgroundTasks(deps);
   }
 
   get current(): R {
@@ -64,7 +64,8 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
   /** Builds the first role. A machine that was active first asks whether it has been replaced. */
   async open(): Promise<void> {
     const { seat, store } = this.deps;
-    if (seat.isActive && seat.partner !== undefined) await surveyRosters(this.deps, await storedVoters(store));
+    if (seat.isActive && seat.partner !== undefined)
+      await pollCoordinatorLists(this.deps, await readVotingMembers(store));
     this.role = await this.deps.build();
   }
 
@@ -89,7 +90,7 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
    * Promotes this machine to active coordinator.
    * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`, `standby/superseded`
    */
-  async promote(): Promise<Promotion> {
+  async promote(): Promise<StandbyPromotionResult> {
     const { seat } = this.deps;
     // An active machine also queries the members, because it may have been replaced without knowing.
     const survey = seat.isActive && seat.partner === undefined ? undefined : await this.survey(this.background.signal);
@@ -128,12 +129,16 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
         await this.halt();
         // Discard drain state, which nodes announce again. All accounts are then marked for forwarding, since their
         // state is unknown.
-        for (const ns of [NAMESPACES.drains, NAMESPACES.inventories, NAMESPACES.comparisons])
+        for (const ns of [
+          COORDINATOR_STORE_NAMESPACES.drains,
+          COORDINATOR_STORE_NAMESPACES.inventories,
+          COORDINATOR_STORE_NAMESPACES.comparisons,
+        ])
           await deleteRows(store, ns, {});
         // Discard operator sessions from an earlier term, which may have been signed out on the other machine.
-        await deleteRows(store, NAMESPACES.operators, {});
-        await store.commit([FORWARD_ALL]);
-        const counters = new Counters({ store });
+        await deleteRows(store, COORDINATOR_STORE_NAMESPACES.operators, {});
+        await store.commit([FORWARD_ALL_ACCOUNTS_OP]);
+        const counters = new CoordinatorCounters({ store });
         await counters.start();
         await seat.promote(counters.term);
         await this.restart();
@@ -144,8 +149,8 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
   }
 
   private async survey(signal: AbortSignal) {
-    const voters = await storedVoters(this.deps.store);
-    const answered = await surveyRosters(this.deps, voters, signal);
+    const voters = await readVotingMembers(this.deps.store);
+    const answered = await pollCoordinatorLists(this.deps, voters, signal);
     const silent = voters.filter(({ peerId }) => !answered.has(peerId));
     return { members: voters.length, silent, hasPartner: answered.has(this.deps.key.peerId) };
   }
@@ -157,7 +162,7 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
   private requirePromotable(silent: readonly PeerRecord[]): void {
     if (this.deps.seat.own === undefined) throw standbyErrors('not-enrolled');
     if (!this.deps.seat.hasCopy) throw standbyErrors('no-copy');
-    requireUpgraded(silent);
+    requireUpgradedMembers(silent);
   }
 
   private get isInRole(): boolean {

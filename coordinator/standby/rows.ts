@@ -7,45 +7,45 @@ import { TOMBSTONES_NAMESPACE, type Tombstones } from '../../protocol/erasure/to
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { RULES_NAMESPACE } from '../../protocol/placement/rules.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Range, Store } from '../../protocol/runtime/store/store.js';
+import type { Store, StoreKeyRange } from '../../protocol/runtime/store/store.js';
 import { checkTombstone } from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { storedAccount, storedKey } from '../directory/account-rows.js';
-import type { Counters } from '../directory/counters.js';
+import { directoryAccountSchema, directoryApiKeySchema } from '../directory/account-rows.js';
+import type { CoordinatorCounters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import { verifyReceipt } from '../drains/receipts.js';
-import { storedPeer } from '../members/peer.js';
+import { peerRecordSchema } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { isVoter } from './authority.js';
 
 /**
  * Namespaces whose rows may exist only on the other machine and must be merged. Tombstones come first, so that no
  * erased account returns.
  */
-export const MERGED_NAMESPACES: readonly string[] = [
+export const STANDBY_MERGED_NAMESPACES: readonly string[] = [
   TOMBSTONES_NAMESPACE,
   ERASED_FILES_NAMESPACE,
-  NAMESPACES.members,
-  NAMESPACES.peers,
+  COORDINATOR_STORE_NAMESPACES.members,
+  COORDINATOR_STORE_NAMESPACES.peers,
   RULES_NAMESPACE,
-  NAMESPACES.accounts,
-  NAMESPACES.keys,
-  NAMESPACES.receipts,
+  COORDINATOR_STORE_NAMESPACES.accounts,
+  COORDINATOR_STORE_NAMESPACES.keys,
+  COORDINATOR_STORE_NAMESPACES.receipts,
 ];
 
-export const COPIED_NAMESPACES: readonly string[] = [
-  ...MERGED_NAMESPACES,
-  NAMESPACES.emails,
-  NAMESPACES.usernames,
-  NAMESPACES.homes,
-  NAMESPACES.invitations,
-  NAMESPACES.demands,
-  NAMESPACES.spent,
-  NAMESPACES.erasures,
-  NAMESPACES.events,
-  NAMESPACES.meta,
+export const STANDBY_REPLICATED_NAMESPACES: readonly string[] = [
+  ...STANDBY_MERGED_NAMESPACES,
+  COORDINATOR_STORE_NAMESPACES.emails,
+  COORDINATOR_STORE_NAMESPACES.usernames,
+  COORDINATOR_STORE_NAMESPACES.homes,
+  COORDINATOR_STORE_NAMESPACES.invitations,
+  COORDINATOR_STORE_NAMESPACES.demands,
+  COORDINATOR_STORE_NAMESPACES.spent,
+  COORDINATOR_STORE_NAMESPACES.erasures,
+  COORDINATOR_STORE_NAMESPACES.events,
+  COORDINATOR_STORE_NAMESPACES.meta,
 ];
 
 /**
@@ -54,23 +54,25 @@ export const COPIED_NAMESPACES: readonly string[] = [
  */
 const COPIED_META = ['counters', 'networkKey', 'rebuild'];
 
-export type RowName = Pick<DirectoryRow, 'ns' | 'key'>;
+export type StoreRowKey = Pick<DirectoryRow, 'ns' | 'key'>;
 
-export function isCopiedRow({ ns, key }: RowName): boolean {
-  return ns === NAMESPACES.meta ? COPIED_META.includes(key) : COPIED_NAMESPACES.includes(ns);
+export function isRowReplicatedToStandby({ ns, key }: StoreRowKey): boolean {
+  return ns === COORDINATOR_STORE_NAMESPACES.meta
+    ? COPIED_META.includes(key)
+    : STANDBY_REPLICATED_NAMESPACES.includes(ns);
 }
 
-export function directoryRow(ns: string, key: string, value: Uint8Array | string | undefined): DirectoryRow {
+export function toDirectoryRow(ns: string, key: string, value: Uint8Array | string | undefined): DirectoryRow {
   return { ns, key, value: value instanceof Uint8Array ? Buffer.from(value).toString('utf8') : (value ?? null) };
 }
 
-export async function* copiedRows(
+export async function* iterateReplicatedRows(
   store: Pick<Store, 'iterate'>,
   ns: string,
-  range: Range,
+  range: StoreKeyRange,
 ): AsyncIterable<DirectoryRow> {
   for await (const [key, value] of store.iterate(ns, range))
-    if (isCopiedRow({ ns, key })) yield directoryRow(ns, key, value);
+    if (isRowReplicatedToStandby({ ns, key })) yield toDirectoryRow(ns, key, value);
 }
 
 export interface SignedRowDeps {
@@ -96,11 +98,11 @@ export interface RowMergeDeps extends SignedRowDeps {
   directory: Directory;
   members: Pick<MemberList, 'merge'>;
   registry: Registry;
-  counters: Counters;
+  counters: CoordinatorCounters;
 }
 
 /** Merges rows written by the other coordinator machine. Idempotent; outdated rows are ignored. */
-export async function mergeRows(deps: RowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
+export async function mergeDirectoryRows(deps: RowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
   for (const row of rows) {
     const { ns, key, value } = row;
     if (value === null) continue;
@@ -108,17 +110,19 @@ export async function mergeRows(deps: RowMergeDeps, rows: readonly DirectoryRow[
       // Erase the account immediately, because the next row may be a new account with the same name.
       const isErased = ns === TOMBSTONES_NAMESPACE && deps.tombstones.has(key);
       if (isErased && deps.directory.homeOf(key) !== undefined) await deps.directory.erase(key);
-    } else if (ns === NAMESPACES.accounts) await deps.directory.merge(storedAccount.parse(JSON.parse(value)));
-    else if (ns === NAMESPACES.keys) await mergeKey(deps, key, value);
-    else if (ns === NAMESPACES.members) await deps.members.merge([value]);
-    else if (ns === NAMESPACES.peers) await deps.registry.registeredElsewhere(storedPeer.parse(JSON.parse(value)));
-    else if (ns === NAMESPACES.receipts) await mergeReceipt(deps, value);
+    } else if (ns === COORDINATOR_STORE_NAMESPACES.accounts)
+      await deps.directory.merge(directoryAccountSchema.parse(JSON.parse(value)));
+    else if (ns === COORDINATOR_STORE_NAMESPACES.keys) await mergeKey(deps, key, value);
+    else if (ns === COORDINATOR_STORE_NAMESPACES.members) await deps.members.merge([value]);
+    else if (ns === COORDINATOR_STORE_NAMESPACES.peers)
+      await deps.registry.registeredElsewhere(peerRecordSchema.parse(JSON.parse(value)));
+    else if (ns === COORDINATOR_STORE_NAMESPACES.receipts) await mergeReceipt(deps, value);
     else if (ns === ERASED_FILES_NAMESPACE) await deps.store.commit([{ ns, key, value }]);
   }
 }
 
 async function mergeKey({ directory, tombstones }: RowMergeDeps, hash: string, value: string): Promise<void> {
-  const key = storedKey.parse(JSON.parse(value));
+  const key = directoryApiKeySchema.parse(JSON.parse(value));
   if (tombstones.has(key.account)) return;
   await directory.putKey({ ...key, hash }).catch((error: unknown) => {
     if (!isDomainError(error, 'directory/key-revoked')) throw error;
@@ -129,12 +133,16 @@ async function mergeKey({ directory, tombstones }: RowMergeDeps, hash: string, v
 async function mergeReceipt({ store, registry, counters, key: signer }: RowMergeDeps, value: string): Promise<void> {
   const { number, node, boot } = verifyReceipt(value, signer.peerId).receipt;
   const key = String(number);
-  if ((await store.get(NAMESPACES.receipts, key)) !== undefined) return;
+  if ((await store.get(COORDINATOR_STORE_NAMESPACES.receipts, key)) !== undefined) return;
   counters.noteGiven('receipt', number);
   const peer = registry.get(node);
   const hasLeft = peer !== undefined && isVoter(peer.record) && !peer.routable && (peer.record.last?.boot ?? 0) <= boot;
   if (hasLeft) registry.draining(node);
   const drained = hasLeft ? registry.drainedOp(node, key) : undefined;
-  await store.commit([counters.sameTerm(), { ns: NAMESPACES.receipts, key, value }, ...(drained ? [drained.op] : [])]);
+  await store.commit([
+    counters.sameTerm(),
+    { ns: COORDINATOR_STORE_NAMESPACES.receipts, key, value },
+    ...(drained ? [drained.op] : []),
+  ]);
   drained?.done();
 }

@@ -3,28 +3,28 @@
  * down, the members, which store the change as an encrypted deposit until the standby has it.
  */
 
-import type { Deposit } from '../../protocol/calls/standby.js';
-import { depositCalls, directoryRows, standbyErrors } from '../../protocol/calls/standby.js';
+import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
+import { directoryChangeEscrowCalls, directoryRowsSchema, standbyErrors } from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { memberKey } from '../../protocol/trust/members.js';
-import { call } from '../../protocol/wire/rpc.js';
-import { allowsUpgrade } from '../../protocol/wire/versions.js';
-import { openSealed, sealFor } from '../directory/sealing.js';
-import type { Seat } from '../directory/seat.js';
-import { NAMESPACES } from '../namespaces.js';
-import { type Authority, isVoter, majorityOf } from './authority.js';
+import { memberStoreKey } from '../../protocol/trust/members.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
+import { decryptForCoordinator, encryptForCoordinator } from '../directory/sealing.js';
+import type { CoordinatorMachine } from '../directory/seat.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
+import { type CoordinatorQuorum, getMajoritySize, isVoter } from './authority.js';
 import type { StandbyFeeds } from './feed.js';
-import type { RowMergeDeps, RowName } from './rows.js';
-import { directoryRow, mergeRows } from './rows.js';
+import type { RowMergeDeps, StoreRowKey } from './rows.js';
+import { mergeDirectoryRows, toDirectoryRow } from './rows.js';
 
 /** How long to wait for the standby. Together with `DEPOSIT_MS`, this must fit within a directory call's deadline. */
 const STANDBY_MS = 1500;
@@ -32,9 +32,9 @@ const DEPOSIT_MS = 4000;
 const RELEASE_MS = 10_000;
 const MERGED_MAX = 500_000;
 
-export interface SecondMachineDeps extends RowMergeDeps {
-  seat: Seat;
-  authority: Authority;
+export interface DirectoryChangeReplicatorDeps extends RowMergeDeps {
+  seat: CoordinatorMachine;
+  authority: CoordinatorQuorum;
   feeds: StandbyFeeds;
   host: Pick<Host, 'openStream' | 'isConnected'>;
   key: Signer;
@@ -42,20 +42,20 @@ export interface SecondMachineDeps extends RowMergeDeps {
   log: Logger;
 }
 
-export class SecondMachine implements Part {
+export class DirectoryChangeReplicator implements LifecycleService {
   /** Members that have stored this term, and whose deposited changes have been merged. */
   private readonly collected = new Set<string>();
   /** Member → number of the latest deposited change that it holds. All changes up to it are merged. */
   private readonly holders = new Map<string, number>();
   /** Numbers of the deposited changes already merged, since most members hold the same ones. */
   private readonly merged = new Set<number>();
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private unsubscribe: Cancel | undefined;
 
-  constructor(private readonly deps: SecondMachineDeps) {
-    this.background = new Background(deps);
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: DirectoryChangeReplicatorDeps) {
+    this.background = new BackgroundTasks(deps);
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -78,15 +78,15 @@ export class SecondMachine implements Part {
    * majority of members, so that any successor learns of it.
    * @throws `standby/no-second-machine`, `standby/superseded`
    */
-  async secure(names: readonly RowName[], kind: 'exclusive' | 'mergeable'): Promise<void> {
+  async secure(names: readonly StoreRowKey[], kind: 'exclusive' | 'mergeable'): Promise<void> {
     const { seat, feeds, authority } = this.deps;
     if (seat.partner === undefined) return;
     const waitMs = STANDBY_MS - (feeds.directory.lag?.ms ?? STANDBY_MS);
     if (waitMs > 0 && (await feeds.directory.isConfirmedWithin(waitMs, this.background.signal))) return;
     seat.requireActive();
     // Skip older members: they cannot store deposited changes, and promotion is blocked while any exist.
-    const voters = authority.voters().filter(({ record }) => allowsUpgrade(record));
-    const majority = Math.max(1, majorityOf(voters.length));
+    const voters = authority.voters().filter(({ record }) => isMemberReadyForVersion030(record));
+    const majority = Math.max(1, getMajoritySize(voters.length));
     const peers = voters.filter(({ presence }) => presence === 'alive').map(({ record }) => record.peerId);
     const holding = await this.deposit(await this.seal(names), peers, majority);
     if (holding < (kind === 'exclusive' ? majority : 1)) throw standbyErrors('no-second-machine');
@@ -96,7 +96,13 @@ export class SecondMachine implements Part {
   async collect(host: Pick<Host, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
     const { seat } = this.deps;
     for (let after = this.holders.get(peer) ?? 0; ; ) {
-      const { deposits } = await call(host, peer, depositCalls.collect, { roster: seat.activeToken(), after }, signal);
+      const { deposits } = await callPeer(
+        host,
+        peer,
+        directoryChangeEscrowCalls.collect,
+        { roster: seat.activeToken(), after },
+        signal,
+      );
       const last = deposits.at(-1)?.number ?? 0;
       if (last <= after) break;
       for (const deposit of deposits) await this.merge(deposit, peer);
@@ -119,8 +125,8 @@ export class SecondMachine implements Part {
       // A new member that is not connected came from the other machine's rows, so it needs no replication.
       if (seat.partner === undefined || (!hasLeft && presence !== 'alive')) return;
       const rows = [
-        { ns: NAMESPACES.members, key: memberKey(peerId) },
-        { ns: NAMESPACES.peers, key: peerId },
+        { ns: COORDINATOR_STORE_NAMESPACES.members, key: memberStoreKey(peerId) },
+        { ns: COORDINATOR_STORE_NAMESPACES.peers, key: peerId },
       ];
       this.background.run('replicate a membership change', () =>
         hasLeft
@@ -143,30 +149,30 @@ export class SecondMachine implements Part {
     if (2 * accepting.length >= voters.length) await seat.note({ acceptedTerm: this.deps.counters.term });
   }
 
-  private async seal(names: readonly RowName[]): Promise<Deposit> {
+  private async seal(names: readonly StoreRowKey[]): Promise<EncryptedDirectoryChange> {
     const { store, counters, key: signer } = this.deps;
-    const rows = await Promise.all(names.map(async ({ ns, key }) => directoryRow(ns, key, await store.get(ns, key))));
+    const rows = await Promise.all(names.map(async ({ ns, key }) => toDirectoryRow(ns, key, await store.get(ns, key))));
     // Number the deposit with an epoch, because epochs increase across restarts and takeovers.
     const { number, op } = counters.nextEpoch();
     await store.commit([op]);
-    return { number, sealed: sealFor(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))) };
+    return { number, sealed: encryptForCoordinator(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))) };
   }
 
-  private async merge({ number, sealed }: Deposit, peer: string): Promise<void> {
+  private async merge({ number, sealed }: EncryptedDirectoryChange, peer: string): Promise<void> {
     if (this.merged.has(number)) return;
-    const plain = openSealed(this.deps.key, purposeOf(number), sealed);
+    const plain = decryptForCoordinator(this.deps.key, purposeOf(number), sealed);
     if (plain === undefined)
       return this.deps.log.warn(
         { peer, number },
         'member returned a corrupt directory change that it held for the standby',
       );
-    await mergeRows(this.deps, directoryRows.parse(readJson(plain)));
+    await mergeDirectoryRows(this.deps, directoryRowsSchema.parse(readJson(plain)));
     if (this.merged.size >= MERGED_MAX) this.merged.clear();
     this.merged.add(number);
   }
 
   /** Sends a deposit to the peers. Returns how many stored it, as soon as `enough` have or all calls have finished. */
-  private deposit(deposit: Deposit, peers: readonly string[], enough: number): Promise<number> {
+  private deposit(deposit: EncryptedDirectoryChange, peers: readonly string[], enough: number): Promise<number> {
     const { host, seat, clock, log } = this.deps;
     const request = { ...deposit, roster: seat.activeToken() };
     let holding = 0;
@@ -174,7 +180,7 @@ export class SecondMachine implements Part {
       const sent = peers.map(async (peer) => {
         try {
           await within(clock, DEPOSIT_MS, this.background.signal, (limit) =>
-            call(host, peer, depositCalls.put, request, limit),
+            callPeer(host, peer, directoryChangeEscrowCalls.put, request, limit),
           );
           if (++holding >= enough) resolve(holding);
         } catch (error) {
@@ -202,7 +208,7 @@ export class SecondMachine implements Part {
     if (seat.partner !== undefined && !(await feeds.directory.isConfirmedWithin(RELEASE_MS, signal))) return;
     const releasing = holders.map(async ([peer, through]) => {
       try {
-        await call(host, peer, depositCalls.release, { roster: seat.activeToken(), through }, signal);
+        await callPeer(host, peer, directoryChangeEscrowCalls.release, { roster: seat.activeToken(), through }, signal);
         if (this.holders.get(peer) === through) this.holders.delete(peer);
       } catch (error) {
         log.debug(

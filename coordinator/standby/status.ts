@@ -1,6 +1,6 @@
 /** The standby status that both machines report, and its text for `status`, `doctor` and the dashboard. */
 
-import { inTime } from '../../protocol/runtime/text/amounts.js';
+import { formatDuration } from '../../protocol/runtime/text/amounts.js';
 import type { ElectionStatus } from './election.js';
 
 export interface StandbyStatus {
@@ -27,26 +27,26 @@ export interface StandbyStatus {
 
 const LAG_MS_MAX = { directory: 60_000, repository: 15 * 60_000 };
 
-export function standbyName({ institution }: { institution?: string | null | undefined }): string {
+export function formatStandbyName({ institution }: { institution?: string | null | undefined }): string {
   return `standby ${institution ? `at ${institution}` : "on the first coordinator's machine"}`;
 }
 
-export function lagText(ms: number | null): string {
+export function formatReplicationLag(ms: number | null): string {
   if (ms === null) return 'being compared';
-  return ms < 1000 ? 'up to date' : `${inTime(ms)} behind`;
+  return ms < 1000 ? 'up to date' : `${formatDuration(ms)} behind`;
 }
 
-export function standbyText(status: StandbyStatus): string {
+export function formatStandbyStatus(status: StandbyStatus): string {
   const { role, term, isConnected, directoryLagMs, repositoryLagMs, etcd } = status;
   const state = isConnected
-    ? `directory ${lagText(directoryLagMs)}, repository ${lagText(repositoryLagMs)}`
+    ? `directory ${formatReplicationLag(directoryLagMs)}, repository ${formatReplicationLag(repositoryLagMs)}`
     : 'not connected';
   const failover = etcd === null ? 'manual' : 'automatic';
-  return `${role === 'active' ? 'The' : 'This is the'} ${standbyName(status)}: ${state}. Term ${term}, ${failover} failover.`;
+  return `${role === 'active' ? 'The' : 'This is the'} ${formatStandbyName(status)}: ${state}. Term ${term}, ${failover} failover.`;
 }
 
 /** Returns the warnings for a standby status, most urgent first. */
-export function standbyWarnings(status: StandbyStatus): { problem: string; remedy: string }[] {
+export function getStandbyWarnings(status: StandbyStatus): { problem: string; remedy: string }[] {
   const { role, isConnected, hasAuthority, directoryLagMs, repositoryLagMs, etcd, olderMembers, withheldBy, problem } =
     status;
   const isActive = role === 'active';

@@ -3,40 +3,41 @@
  * that wrongly believes it is active finds out without disturbing connections to the real coordinator.
  */
 
-import { rosterCall } from '../../protocol/calls/standby.js';
+import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
+import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { openGate } from '../../protocol/trust/gater.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { call } from '../../protocol/wire/rpc.js';
-import type { Seat } from '../directory/seat.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import type { CoordinatorMachine } from '../directory/seat.js';
 import type { PeerRecord } from '../members/peer.js';
-import { storedPeer } from '../members/peer.js';
-import { NAMESPACES } from '../namespaces.js';
+import { peerRecordSchema } from '../members/peer.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { isVoter } from './authority.js';
 
 /** Timeout of the whole exchange. A connection and a call take about twelve round trips. */
 const SURVEY_MS = 3000;
 const DIAL_CONCURRENCY = 64;
 
-export interface SurveyDeps {
-  seat: Seat;
+export interface CoordinatorListPollDeps {
+  seat: CoordinatorMachine;
   key: Pick<Signer, 'peerId'>;
-  createHost: CreateHost;
+  createHost: P2pHostFactory;
   clock: Clock;
   log: Logger;
 }
 
-export async function storedVoters(store: Pick<Store, 'iterate'>): Promise<PeerRecord[]> {
+export async function readVotingMembers(store: Pick<Store, 'iterate'>): Promise<PeerRecord[]> {
   const records: PeerRecord[] = [];
-  for await (const [, bytes] of store.iterate(NAMESPACES.peers)) records.push(storedPeer.parse(readJson(bytes)));
+  for await (const [, bytes] of store.iterate(COORDINATOR_STORE_NAMESPACES.peers))
+    records.push(peerRecordSchema.parse(readJson(bytes)));
   return records.filter(isVoter);
 }
 
@@ -44,24 +45,24 @@ export async function storedVoters(store: Pick<Store, 'iterate'>): Promise<PeerR
  * Exchanges coordinator lists with all given peers and returns the PeerIds that responded. The other machine responds
  * only while active, under the coordinator's PeerId.
  */
-export async function surveyRosters(
-  { seat, key, createHost, clock, log }: SurveyDeps,
+export async function pollCoordinatorLists(
+  { seat, key, createHost, clock, log }: CoordinatorListPollDeps,
   members: readonly Pick<PeerRecord, 'peerId' | 'addresses'>[],
   signal?: AbortSignal,
   visitMember?: (host: Host, peer: string, signal: AbortSignal) => Promise<void>,
 ): Promise<Set<string>> {
   const targets = [{ peerId: key.peerId, addresses: seat.partner?.addresses ?? [] }, ...members];
   const answered = new Set<string>();
-  const dialLimit = new Limit(DIAL_CONCURRENCY);
+  const dialLimit = new Semaphore(DIAL_CONCURRENCY);
   const host = await createHost(
-    { key: await seat.key(), gate: openGate, log, clock },
+    { key: await seat.key(), gate: allowAllPeersGate, log, clock },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   const ask = async ({ peerId: peer, addresses }: (typeof targets)[number], limit: AbortSignal) => {
     if (limit.aborted || addresses.length === 0) return;
     try {
       await host.connect(peer, addresses, limit);
-      await exchangeRosters(host, peer, seat, limit);
+      await exchangeCoordinatorLists(host, peer, seat, limit);
       answered.add(peer);
       if (peer !== key.peerId) await visitMember?.(host, peer, limit);
     } catch (error) {
@@ -79,12 +80,12 @@ export async function surveyRosters(
   return answered;
 }
 
-export async function exchangeRosters(
+export async function exchangeCoordinatorLists(
   host: Pick<Host, 'openStream'>,
   peer: string,
-  seat: Seat,
+  seat: CoordinatorMachine,
   signal: AbortSignal,
 ): Promise<void> {
-  const { roster } = await call(host, peer, rosterCall, { roster: seat.token }, signal);
+  const { roster } = await callPeer(host, peer, exchangeCoordinatorListCall, { roster: seat.token }, signal);
   if (roster !== undefined) await seat.hear(roster);
 }

@@ -2,18 +2,18 @@
  * Verifies data during a game day (a failure drill). Before the fault it samples the node's accounts and files and
  * records their copies; afterwards it queries the holders again. It never relies on a node's own health report.
  */
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { Directory } from '../directory/directory.js';
-import type { HolderQueries } from '../drains/holder-questions.js';
-import { covers } from '../drains/receipts.js';
+import type { HolderQueries } from '../drains/holder-verifier.js';
+import { versionVectorCovers } from '../drains/receipts.js';
 import type { Registry } from '../members/registry.js';
 
 const ACCOUNTS_MAX = 100;
 const FILES_MAX = 2000;
 const QUERY_CONCURRENCY = 8;
 
-export interface AuditDeps {
+export interface GameDayDataAuditDeps {
   registry: Pick<Registry, 'list' | 'get'>;
   directory: Pick<Directory, 'homedAt' | 'homeOf'>;
   queries: Pick<HolderQueries, 'held' | 'vector'>;
@@ -25,15 +25,15 @@ export interface AuditDeps {
 
 type Vector = Readonly<Record<string, number>>;
 
-export class Audit {
+export class GameDayDataAudit {
   /** Account → the repository's version vector before the fault. */
   readonly accounts = new Map<string, Vector>();
   /** File → an account that needs it, and its number of copies outside that account's home before the fault. */
   readonly files = new Map<string, { account: string; copies: number }>();
-  private readonly limit = new Limit(QUERY_CONCURRENCY);
+  private readonly limit = new Semaphore(QUERY_CONCURRENCY);
 
   constructor(
-    private readonly deps: AuditDeps,
+    private readonly deps: GameDayDataAuditDeps,
     private readonly options: { node: string; copies: number },
   ) {}
 
@@ -76,7 +76,9 @@ export class Audit {
   /** Counts the sampled accounts that do not yet have a new home with the full log recorded before the fault. */
   lackingLogs(signal: AbortSignal): Promise<number> {
     return this.countFailing(async (account, home, noted) => {
-      return home !== this.options.node && covers(await this.deps.queries.vector(home, account, signal), noted);
+      return (
+        home !== this.options.node && versionVectorCovers(await this.deps.queries.vector(home, account, signal), noted)
+      );
     });
   }
 
@@ -85,7 +87,7 @@ export class Audit {
     const { queries } = this.deps;
     return this.countFailing(async (account, home) => {
       const onNode = await queries.vector(this.options.node, account, signal);
-      return covers(await queries.vector(home, account, signal), onNode);
+      return versionVectorCovers(await queries.vector(home, account, signal), onNode);
     });
   }
 
@@ -110,7 +112,7 @@ export class Audit {
   private holders(): Holder[] {
     const nodes = this.deps.registry.list().filter(({ routable }) => routable);
     return [
-      { peerId: this.deps.repository, domain: REPOSITORY_DOMAIN },
+      { peerId: this.deps.repository, domain: REPOSITORY_FAILURE_DOMAIN },
       ...nodes.map(({ record }) => ({ peerId: record.peerId, domain: record.name })),
     ];
   }

@@ -5,9 +5,9 @@
 
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { inTime } from '../../protocol/runtime/text/amounts.js';
+import { formatDuration } from '../../protocol/runtime/text/amounts.js';
 import type { Directory } from '../directory/directory.js';
 import type { Drains } from '../drains/drains.js';
 import type { Registry } from '../members/registry.js';
@@ -25,16 +25,16 @@ const STEPS = [
 type Figure = (typeof STEPS)[number]['figure'];
 
 /** One sample of a drain's remaining work. `unchecked` is absent until the node has sent its inventory. */
-export type DrainLook = Partial<Record<Figure, number>> & { atMs: number };
+export type DrainProgressSample = Partial<Record<Figure, number>> & { atMs: number };
 
-export interface Watched {
+export interface DrainProgressHistory {
   since: number;
   most: Partial<Record<Figure, number>>;
-  looks: DrainLook[];
+  looks: DrainProgressSample[];
 }
 
 /** Computes a drain's progress and remaining time. The steps overlap, so the slowest one determines the estimate. */
-export function drainViewOf({ since, most, looks }: Watched): DrainView {
+export function estimateDrainProgress({ since, most, looks }: DrainProgressHistory): DrainView {
   const last = looks.at(-1);
   let leftMs = 0;
   const stuck: string[] = [];
@@ -55,11 +55,13 @@ export function drainViewOf({ since, most, looks }: Watched): DrainView {
   }
   const check = last?.unchecked === undefined ? ' The copies are verified after that.' : '';
   const say =
-    leftMs === 0 ? 'The drain is almost finished.' : `About ${inTime(leftMs)} remaining at the current rate.${check}`;
+    leftMs === 0
+      ? 'The drain is almost finished.'
+      : `About ${formatDuration(leftMs)} remaining at the current rate.${check}`;
   return { since, steps, leftMs: Math.round(leftMs), say };
 }
 
-export interface DrainWatchDeps {
+export interface DrainProgressMonitorDeps {
   registry: Pick<Registry, 'list'>;
   directory: Pick<Directory, 'homes'>;
   drains: Pick<Drains, 'progress'>;
@@ -67,12 +69,12 @@ export interface DrainWatchDeps {
   log: Logger;
 }
 
-export class DrainWatch implements Part {
-  private watched = new Map<string, Watched>();
-  private readonly background: Background;
+export class DrainProgressMonitor implements LifecycleService {
+  private watched = new Map<string, DrainProgressHistory>();
+  private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: DrainWatchDeps) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: DrainProgressMonitorDeps) {
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
@@ -93,17 +95,17 @@ export class DrainWatch implements Part {
 
   of(peer: string): DrainView | null {
     const watched = this.watched.get(peer);
-    return watched === undefined ? null : drainViewOf(watched);
+    return watched === undefined ? null : estimateDrainProgress(watched);
   }
 
   private async sample(): Promise<void> {
     const { registry, directory, drains, clock } = this.deps;
-    const next = new Map<string, Watched>();
+    const next = new Map<string, DrainProgressHistory>();
     for (const { record, load } of registry.list()) {
       if (record.state !== 'draining') continue;
       const { since, most, looks } = this.watched.get(record.peerId) ?? { since: clock.now(), most: {}, looks: [] };
       const compared = await drains.progress(record.peerId);
-      const look: DrainLook = {
+      const look: DrainProgressSample = {
         atMs: clock.monotonic(),
         accounts: directory.homes(record.peerId),
         jobs: load?.running,

@@ -6,10 +6,10 @@
  */
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { EVENT_KINDS, type EventPage, type NetworkEvent } from './views.js';
 
 export const EVENTS_MAX = 20_000;
@@ -25,9 +25,9 @@ const stored = z.object({
   nodes: z.array(z.string()),
 });
 
-export type Happening = Omit<NetworkEvent, 'id' | 'at'>;
+export type NewNetworkEvent = Omit<NetworkEvent, 'id' | 'at'>;
 
-export interface EventQuestion {
+export interface NetworkEventQuery {
   limit: number;
   before?: number | undefined;
   node?: string | undefined;
@@ -35,21 +35,21 @@ export interface EventQuestion {
   text?: string | undefined;
 }
 
-export class EventLog implements Part {
+export class EventLog implements LifecycleService {
   /** The events by id, oldest first. */
   private readonly events = new Map<number, NetworkEvent>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   lastId = 0;
 
   constructor(
     private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'>; log: Logger },
     private readonly options = { eventsMax: EVENTS_MAX },
   ) {
-    this.background = new Background(deps);
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
-    for await (const [key, value] of this.deps.store.iterate(NAMESPACES.events)) {
+    for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.events)) {
       this.lastId = Number(key);
       // Skip events that do not parse, since a newer version may have written an unknown kind.
       const { data } = stored.safeParse(readJson(value));
@@ -61,7 +61,7 @@ export class EventLog implements Part {
     return this.background.stop();
   }
 
-  add({ text, reason, ...rest }: Happening): void {
+  add({ text, reason, ...rest }: NewNetworkEvent): void {
     this.lastId += 1;
     const event: NetworkEvent = {
       ...rest,
@@ -71,17 +71,19 @@ export class EventLog implements Part {
       reason: reason?.slice(0, TEXT_CHARS_MAX),
     };
     this.events.set(event.id, event);
-    const ops: StoreOp[] = [{ ns: NAMESPACES.events, key: keyOf(event.id), value: JSON.stringify(event) }];
+    const ops: StoreOp[] = [
+      { ns: COORDINATOR_STORE_NAMESPACES.events, key: keyOf(event.id), value: JSON.stringify(event) },
+    ];
     for (const id of this.events.keys()) {
       if (this.events.size <= this.options.eventsMax) break;
       this.events.delete(id);
-      ops.push({ ns: NAMESPACES.events, key: keyOf(id), delete: true });
+      ops.push({ ns: COORDINATOR_STORE_NAMESPACES.events, key: keyOf(id), delete: true });
     }
     this.background.run('save an event', () => this.deps.store.commit(ops));
   }
 
   /** Returns a page of matching events, newest first. */
-  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: EventQuestion): EventPage {
+  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: NetworkEventQuery): EventPage {
     const words = text?.toLowerCase();
     const found = [...this.events.values()].filter(
       (event) =>

@@ -4,21 +4,21 @@
  * States: none → starting (holders are sampled) → running → over (fully graded, stopped by the operator, or timed out).
  */
 
-import { FAULT_DELAY_MS, type Fault } from '../../protocol/calls/fault.js';
+import { FAULT_DELAY_MS, type InjectedFault } from '../../protocol/calls/fault.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { Directory } from '../directory/directory.js';
 import type { Homes } from '../homes/homes.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { Audit, type AuditDeps } from './audit.js';
+import { GameDayDataAudit, type GameDayDataAuditDeps } from './audit.js';
 import { dashboardErrors } from './errors.js';
-import type { EventLog, Happening } from './event-log.js';
-import { gradesOf, type Limits, type Seen } from './grades.js';
-import type { GameView } from './views.js';
+import type { EventLog, NewNetworkEvent } from './event-log.js';
+import { type GameDayObservations, type GameDayTimeLimits, gradeGameDay } from './grades.js';
+import type { GameDayView } from './views.js';
 
 const POLL_INTERVAL_MS = 200;
 /** Range of the interval between holder checks, which grows as the game day goes on. */
@@ -27,12 +27,12 @@ const AUDIT_MS = 20_000;
 /** How long to wait for a killed node to be restarted, after the last check's deadline. */
 const OVERTIME_MS = 30 * 60_000;
 
-export interface GameDayDeps extends AuditDeps {
+export interface GameDayDeps extends GameDayDataAuditDeps {
   registry: Pick<Registry, 'list' | 'get' | 'find' | 'startedAtMs'>;
   directory: Pick<Directory, 'homedAt' | 'homeOf' | 'byId'>;
   homes: Pick<Homes, 'resolve'>;
   /** Asks a node to inject the fault, and returns whether it agreed. */
-  inflict: (node: string, fault: Fault, signal: AbortSignal) => Promise<boolean>;
+  inflict: (node: string, fault: InjectedFault, signal: AbortSignal) => Promise<boolean>;
   events: Pick<EventLog, 'add'>;
   clock: Clock;
   log: Logger;
@@ -42,29 +42,29 @@ export interface GameDayOptions {
   isAllowed: boolean;
   copies: number;
   startGraceMs: number;
-  limits: Limits;
+  limits: GameDayTimeLimits;
 }
 
 interface Game {
-  about: Omit<GameView, 'isOver' | 'grades'>;
+  about: Omit<GameDayView, 'isOver' | 'grades'>;
   /** Monotonic time at which the fault takes effect. */
   faultAtMs: number;
-  seen: Seen;
-  audit: Audit;
+  seen: GameDayObservations;
+  audit: GameDayDataAudit;
   /** The time limits at the start, so that later option changes do not affect the grades. */
-  limits: Limits;
+  limits: GameDayTimeLimits;
 }
 
-export class GameDay implements Part {
+export class GameDay implements LifecycleService {
   private game: Game | undefined;
   private isBeginning = false;
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
 
   constructor(
     private readonly deps: GameDayDeps,
     private readonly options: GameDayOptions,
   ) {
-    this.background = new Background(deps);
+    this.background = new BackgroundTasks(deps);
   }
 
   async stop(): Promise<void> {
@@ -73,24 +73,24 @@ export class GameDay implements Part {
   }
 
   /** Returns the running game day, or else the last one. */
-  view(): GameView | null {
+  view(): GameDayView | null {
     if (this.game === undefined) return null;
     const { about, seen, limits } = this.game;
-    return { ...about, isOver: seen.isOver, grades: gradesOf(seen, limits) };
+    return { ...about, isOver: seen.isOver, grades: gradeGameDay(seen, limits) };
   }
 
   /**
    * Starts a game day on the node with this name or PeerId.
    * @throws `dashboard/no-game-day`, `dashboard/no-game-now`, `dashboard/fault-refused`, `coordinator/no-such-peer`
    */
-  async begin(nameOrPeerId: string, fault: Fault): Promise<void> {
+  async begin(nameOrPeerId: string, fault: InjectedFault): Promise<void> {
     const { registry, clock } = this.deps;
     if (!this.options.isAllowed) throw dashboardErrors('no-game-day');
     const peer = registry.find(nameOrPeerId);
     const reason = this.getStartBlocker(peer);
     if (reason !== undefined) throw dashboardErrors('no-game-now', { reason });
     const { peerId: node, name } = peer.record;
-    const audit = new Audit(this.deps, { node, copies: this.options.copies });
+    const audit = new GameDayDataAudit(this.deps, { node, copies: this.options.copies });
     this.isBeginning = true;
     try {
       const isAgreed = await within(clock, AUDIT_MS, this.background.signal, async (signal) => {
@@ -141,7 +141,7 @@ export class GameDay implements Part {
     if (game === undefined || game.seen.isOver) return;
     this.observeNode(game);
     game.seen.isOver = true;
-    for (const { promise, verdict, seen } of gradesOf(game.seen, game.limits)) {
+    for (const { promise, verdict, seen } of gradeGameDay(game.seen, game.limits)) {
       const tone = verdict === 'kept' ? 'good' : verdict === 'broken' ? 'bad' : 'plain';
       this.recordEvent(game, tone, `"${promise}" was ${verdict}`, seen);
     }
@@ -174,7 +174,7 @@ export class GameDay implements Part {
     this.observeNode(game);
     const isOut = seen.noticedMs !== undefined && seen.backMs === undefined;
     if (isOut && seen.rehomedMs === undefined) await this.resolveHomes(game);
-    const isGraded = gradesOf(seen, limits).every(({ verdict }) => verdict !== 'waiting');
+    const isGraded = gradeGameDay(seen, limits).every(({ verdict }) => verdict !== 'waiting');
     if (!seen.isOver && (isGraded || seen.nowMs > limits.repairMs + OVERTIME_MS)) this.end();
   }
 
@@ -224,7 +224,7 @@ export class GameDay implements Part {
     return Math.max(0, this.deps.clock.monotonic() - faultAtMs);
   }
 
-  private recordEvent({ about }: Game, tone: Happening['tone'], text: string, reason?: string): void {
+  private recordEvent({ about }: Game, tone: NewNetworkEvent['tone'], text: string, reason?: string): void {
     this.deps.events.add({ kind: 'game day', tone, text: `Game day: ${text}`, reason, nodes: [about.node] });
   }
 }

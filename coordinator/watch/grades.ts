@@ -1,11 +1,11 @@
 /**
- * Pure functions that grade the guarantees of docs/PROMISES.md from a game day's observations. Times are relative to
+ * Pure functions that grade the guarantees of docs/design/guarantees.md from a game day's observations. Times are relative to
  * the fault.
  */
-import { counted, inTime } from '../../protocol/runtime/text/amounts.js';
-import type { Grade } from './views.js';
+import { formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
+import type { GameDayCheckResult } from './views.js';
 
-export interface Limits {
+export interface GameDayTimeLimits {
   noticeMs: number;
   rehomeMs: number;
   /** Time allowed for new homes to fetch their logs, and for a returning node to deliver its unreplicated changes. */
@@ -13,7 +13,7 @@ export interface Limits {
   repairMs: number;
 }
 
-export interface Seen {
+export interface GameDayObservations {
   nowMs: number;
   isOver: boolean;
   /** Duration of the disconnection. Undefined for a killed node, which must be restarted manually. */
@@ -35,31 +35,37 @@ export interface Seen {
   mergedMs?: number;
 }
 
-type CheckResult = Omit<Grade, 'promise'>;
-const seconds = (ms: number) => (ms < 90_000 ? `${(ms / 1000).toFixed(1)} s` : inTime(ms));
+type CheckResult = Omit<GameDayCheckResult, 'promise'>;
+const seconds = (ms: number) => (ms < 90_000 ? `${(ms / 1000).toFixed(1)} s` : formatDuration(ms));
 const untested = (seen: string): CheckResult => ({ verdict: 'not tested', seen });
 
-export function gradesOf(seen: Seen, limits: Limits): Grade[] {
+export function gradeGameDay(seen: GameDayObservations, limits: GameDayTimeLimits): GameDayCheckResult[] {
   return [
     {
-      promise: `The coordinator detects the failure within ${inTime(limits.noticeMs)}`,
+      promise: `The coordinator detects the failure within ${formatDuration(limits.noticeMs)}`,
       ...gradeDetection(seen, limits),
     },
-    { promise: `Users have a new home within ${inTime(limits.rehomeMs)}`, ...gradeFailover(seen, limits) },
+    { promise: `Users have a new home within ${formatDuration(limits.rehomeMs)}`, ...gradeFailover(seen, limits) },
     { promise: 'Nothing that was safe is lost', ...gradeDurability(seen, limits) },
-    { promise: `Copies are complete again within ${inTime(limits.repairMs)}`, ...gradeRepair(seen, limits) },
+    { promise: `Copies are complete again within ${formatDuration(limits.repairMs)}`, ...gradeRepair(seen, limits) },
     { promise: 'The node comes back and its changes are merged', ...gradeMerge(seen, limits) },
   ];
 }
 
-function gradeDeadline(seen: Seen, atMs: number | undefined, limitMs: number, done: string, open: string): CheckResult {
+function gradeDeadline(
+  seen: GameDayObservations,
+  atMs: number | undefined,
+  limitMs: number,
+  done: string,
+  open: string,
+): CheckResult {
   if (atMs !== undefined)
     return { verdict: atMs <= limitMs ? 'kept' : 'broken', seen: `${done} after ${seconds(atMs)}.` };
   if (seen.nowMs > limitMs) return { verdict: 'broken', seen: open };
   return seen.isOver ? untested(`The game day ended first. ${open}`) : { verdict: 'waiting', seen: open };
 }
 
-function gradeDetection(seen: Seen, { noticeMs }: Limits): CheckResult {
+function gradeDetection(seen: GameDayObservations, { noticeMs }: GameDayTimeLimits): CheckResult {
   return gradeDeadline(
     seen,
     seen.noticedMs,
@@ -69,29 +75,29 @@ function gradeDetection(seen: Seen, { noticeMs }: Limits): CheckResult {
   );
 }
 
-function gradeFailover(seen: Seen, { rehomeMs }: Limits): CheckResult {
+function gradeFailover(seen: GameDayObservations, { rehomeMs }: GameDayTimeLimits): CheckResult {
   if (seen.accounts === 0) return untested('No account had this node as its home.');
   if (seen.rehomedMs === undefined && seen.backMs !== undefined && seen.backMs <= rehomeMs) {
     return untested('The node was back before its users had to move.');
   }
-  const done = `${counted(seen.accounts, 'account')} had a new home`;
+  const done = `${pluralise(seen.accounts, 'account')} had a new home`;
   return gradeDeadline(seen, seen.rehomedMs, rehomeMs, done, `${seen.moved} of ${seen.accounts} accounts have moved.`);
 }
 
-function gradeDurability(seen: Seen, { rehomeMs, catchUpMs }: Limits): CheckResult {
+function gradeDurability(seen: GameDayObservations, { rehomeMs, catchUpMs }: GameDayTimeLimits): CheckResult {
   if (seen.accounts + seen.files === 0) return untested('The node held no replicated data.');
   const limitMs = rehomeMs + catchUpMs;
   if (seen.intactMs === undefined && seen.backMs !== undefined && seen.backMs <= limitMs) {
     return untested('The node was back before the others could be checked without it.');
   }
-  const done = `Other holders had ${counted(seen.accounts, 'account log')} and ${counted(seen.files, 'file')}`;
+  const done = `Other holders had ${pluralise(seen.accounts, 'account log')} and ${pluralise(seen.files, 'file')}`;
   const open = seen.lacking
-    ? `${counted(seen.lacking.accounts, 'account log')} and ${counted(seen.lacking.files, 'file')} have not been found yet.`
+    ? `${pluralise(seen.lacking.accounts, 'account log')} and ${pluralise(seen.lacking.files, 'file')} have not been found yet.`
     : 'The other nodes have not been asked yet.';
   return gradeDeadline(seen, seen.intactMs, limitMs, done, open);
 }
 
-function gradeRepair(seen: Seen, { repairMs }: Limits): CheckResult {
+function gradeRepair(seen: GameDayObservations, { repairMs }: GameDayTimeLimits): CheckResult {
   if (seen.files === 0) return untested('The node held no replicated files.');
   if (seen.short === 0 && seen.repairedMs === undefined) {
     return gradeDeadline(seen, undefined, repairMs, '', 'The copies are counted when the users have their new homes.');
@@ -101,11 +107,11 @@ function gradeRepair(seen: Seen, { repairMs }: Limits): CheckResult {
   const open =
     seen.short === undefined
       ? 'The holders have not been asked yet.'
-      : `Copies are missing for ${counted(seen.short, 'file')}. Nodes wait for replication.graceMinutes before they repair.`;
+      : `Copies are missing for ${pluralise(seen.short, 'file')}. Nodes wait for replication.graceMinutes before they repair.`;
   return gradeDeadline(seen, seen.repairedMs, repairMs, done, open);
 }
 
-function gradeMerge(seen: Seen, { catchUpMs }: Limits): CheckResult {
+function gradeMerge(seen: GameDayObservations, { catchUpMs }: GameDayTimeLimits): CheckResult {
   const limitMs = (seen.cutMs ?? seen.backMs ?? Number.POSITIVE_INFINITY) + catchUpMs;
   const out = seen.cutMs === undefined ? 'The node is down. Start it again.' : 'The node has not come back yet.';
   const open = seen.backMs === undefined ? out : 'The node is back, but the home nodes still lack some of its changes.';

@@ -6,7 +6,7 @@ import type { PeerLoad } from '../members/peer.js';
 import type { LoadSeries } from './views.js';
 
 const SPANS = { hour: { stepMs: 10_000, steps: 360 }, day: { stepMs: 300_000, steps: 288 } } as const;
-export type Span = keyof typeof SPANS;
+export type LoadHistoryPeriod = keyof typeof SPANS;
 
 const STATS = ['running', 'queued', 'atRiskBytes'] as const;
 type Load = Pick<PeerLoad, (typeof STATS)[number]>;
@@ -15,7 +15,7 @@ class Ring {
   private readonly values: Float32Array;
   private newest = 0;
 
-  constructor(private readonly span: (typeof SPANS)[Span]) {
+  constructor(private readonly span: (typeof SPANS)[LoadHistoryPeriod]) {
     this.values = new Float32Array(span.steps * STATS.length).fill(Number.NaN);
   }
 
@@ -60,7 +60,7 @@ class Ring {
 
 export class LoadHistory {
   /** Each member's ring buffers, by PeerId. */
-  private readonly nodes = new Map<string, Record<Span, Ring>>();
+  private readonly nodes = new Map<string, Record<LoadHistoryPeriod, Ring>>();
 
   add(peer: string, load: Load, now: number): void {
     const rings = this.nodes.get(peer) ?? { hour: new Ring(SPANS.hour), day: new Ring(SPANS.day) };
@@ -69,7 +69,7 @@ export class LoadHistory {
     rings.day.add(load, now);
   }
 
-  of(peer: string, span: Span, now: number): LoadSeries {
+  of(peer: string, span: LoadHistoryPeriod, now: number): LoadSeries {
     return (this.nodes.get(peer)?.[span] ?? new Ring(SPANS[span])).series(now);
   }
 }

@@ -1,23 +1,23 @@
 /**
  * Operator sign-in. Access to the control socket yields a single-use link, which is exchanged for a session with two
  * secrets: a cookie, and a key sent in a header. The cookie alone is not enough, because a node's page can make the
- * browser send it (docs/decisions/044-operator-page.md). Only hashes are stored.
+ * browser send it (docs/design/decisions/044-operator-page.md). Only hashes are stored.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 
-export const LINK_MS = 5 * 60_000;
-export const SESSION_MS = 7 * 24 * 3_600_000;
-export const SESSIONS_MAX = 32;
+export const OPERATOR_LINK_LIFETIME_MS = 5 * 60_000;
+export const OPERATOR_SESSION_LIFETIME_MS = 7 * 24 * 3_600_000;
+export const OPERATOR_SESSIONS_MAX = 32;
 const LINKS_MAX = 16;
 
-export class OperatorSessions implements Part {
+export class OperatorSessions implements LifecycleService {
   /** Hash of each sign-in link → expiry time, oldest first. Links do not survive a restart. */
   private readonly links = new Map<string, number>();
   private readonly sessions = new Map<string, number>();
@@ -26,7 +26,7 @@ export class OperatorSessions implements Part {
 
   async start(): Promise<void> {
     const found: [string, number][] = [];
-    for await (const [id, value] of this.deps.store.iterate(NAMESPACES.operators)) {
+    for await (const [id, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.operators)) {
       found.push([id, z.number().parse(readJson(value))]);
     }
     for (const [id, expiresAt] of found.sort((a, b) => a[1] - b[1])) this.sessions.set(id, expiresAt);
@@ -34,7 +34,7 @@ export class OperatorSessions implements Part {
 
   newLink(): { secret: string; expiresAt: number } {
     const secret = randomHex(this.deps.random, 32);
-    const expiresAt = this.deps.clock.now() + LINK_MS;
+    const expiresAt = this.deps.clock.now() + OPERATOR_LINK_LIFETIME_MS;
     this.links.set(hashOf(secret), expiresAt);
     for (const id of [...this.links.keys()].slice(0, -LINKS_MAX)) this.links.delete(id);
     return { secret, expiresAt };
@@ -53,11 +53,11 @@ export class OperatorSessions implements Part {
     const cookie = cookies.find((one) => this.withCookie(one).length > 0) ?? randomHex(random, 32);
     const key = randomHex(random, 32);
     const id = idOf(cookie, key);
-    const expiresAt = clock.now() + SESSION_MS;
-    await store.commit([{ ns: NAMESPACES.operators, key: id, value: String(expiresAt) }]);
+    const expiresAt = clock.now() + OPERATOR_SESSION_LIFETIME_MS;
+    await store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.operators, key: id, value: String(expiresAt) }]);
     this.sessions.set(id, expiresAt);
     await this.end(
-      [...this.sessions.keys()].filter((one, at, all) => at < all.length - SESSIONS_MAX || !this.isValid(one)),
+      [...this.sessions.keys()].filter((one, at, all) => at < all.length - OPERATOR_SESSIONS_MAX || !this.isValid(one)),
     );
     return { cookie, key };
   }
@@ -79,7 +79,7 @@ export class OperatorSessions implements Part {
   }
 
   async end(ids: readonly string[]): Promise<void> {
-    await this.deps.store.commit(ids.map((key) => ({ ns: NAMESPACES.operators, key, delete: true })));
+    await this.deps.store.commit(ids.map((key) => ({ ns: COORDINATOR_STORE_NAMESPACES.operators, key, delete: true })));
     for (const id of ids) this.sessions.delete(id);
   }
 

@@ -1,20 +1,20 @@
 /** Reads and verifies the drain receipts that this coordinator has issued, for the dashboard. */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { verifyReceipt } from '../drains/receipts.js';
-import { NAMESPACES } from '../namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 import type { ReceiptView } from './views.js';
 
 /** Maximum number of receipts listed, since each needs a signature check. */
 const LISTED_MAX = 200;
 
-export class ReceiptBook {
+export class DrainReceiptReader {
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; coordinator: string }) {}
 
   /** Lists the receipts, newest first. */
   async list(): Promise<ReceiptView[]> {
     const numbers: number[] = [];
-    for await (const [key] of this.deps.store.iterate(NAMESPACES.receipts)) numbers.push(Number(key));
+    for await (const [key] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.receipts)) numbers.push(Number(key));
     const listed: ReceiptView[] = [];
     for (const number of numbers.sort((a, b) => b - a).slice(0, LISTED_MAX))
       listed.push(this.verify(await this.text(number)));
@@ -26,7 +26,7 @@ export class ReceiptBook {
    * @throws `dashboard/no-such-receipt`
    */
   async text(number: number): Promise<string> {
-    const bytes = await this.deps.store.get(NAMESPACES.receipts, String(number));
+    const bytes = await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.receipts, String(number));
     if (bytes === undefined) throw dashboardErrors('no-such-receipt', { number });
     return Buffer.from(bytes).toString('utf8');
   }

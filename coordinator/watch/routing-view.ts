@@ -1,7 +1,7 @@
 /** Explains where the gateway would route an anonymous user now. It has no side effects. */
 import { parseAddress } from '../../protocol/runtime/addresses.js';
 import type { Homes } from '../homes/homes.js';
-import { type Located, parseLocation } from '../members/location.js';
+import { type GeolocationResult, parseLocation } from '../members/location.js';
 import { dashboardErrors } from './errors.js';
 import type { RoutingView } from './views.js';
 
@@ -13,7 +13,7 @@ const REASONS_MAX = 30;
  * @throws `dashboard/bad-address`, `coordinator/bad-location`
  */
 export function explainRouting(
-  deps: { homes: Pick<Homes, 'nearest'>; locate: (address: string) => Located },
+  deps: { homes: Pick<Homes, 'nearest'>; locate: (address: string) => GeolocationResult },
   text: string,
 ): RoutingView {
   const isPlace = text.includes(',');

@@ -3,7 +3,7 @@
  * imports nothing.
  */
 
-export interface Place {
+export interface MapCoordinates {
   lat: number;
   lon: number;
 }
@@ -15,7 +15,7 @@ export interface NodeRow {
   state: 'joined' | 'joining' | 'serving' | 'draining' | 'drained' | 'revoked';
   presence: 'away' | 'alive' | 'unroutable' | 'dead' | 'left';
   reason: string;
-  location: Place | null;
+  location: MapCoordinates | null;
   publicUrl: string | null;
   urlVerified: boolean;
   urlReason: string;
@@ -52,20 +52,20 @@ export interface NetworkSummary {
 }
 
 /** A traffic flow: the number of users routed from one map cell to one node. */
-export interface Way {
-  from: Place;
+export interface TrafficFlow {
+  from: MapCoordinates;
   to: string;
   visitors: number;
 }
 
 /** One message of the dashboard feed: a full snapshot at first, and then only changes. */
-export interface Update {
+export interface DashboardFeedUpdate {
   now: number;
   isWhole: boolean;
   nodes: (Partial<NodeRow> & { peerId: string })[];
   gone: string[];
   summary?: NetworkSummary;
-  ways?: Way[];
+  ways?: TrafficFlow[];
 }
 
 export const EVENT_KINDS = ['node', 'accounts', 'operator', 'game day', 'coordinator'] as const;
@@ -118,7 +118,7 @@ export interface NodeView {
 }
 
 export interface RoutingView {
-  location: Place | null;
+  location: MapCoordinates | null;
   locationReason: string;
   node: string | null;
   ranked: { peerId: string; name: string; costMs: number; why: string }[];
@@ -146,23 +146,23 @@ export interface ReceiptView {
   copiesLeast: number;
 }
 
-export interface Grade {
+export interface GameDayCheckResult {
   promise: string;
   verdict: 'waiting' | 'kept' | 'broken' | 'not tested';
   seen: string;
 }
 
-export interface GameView {
+export interface GameDayView {
   node: string;
   name: string;
   fault: 'kill' | 'cut';
   seconds: number;
   startedAt: number;
   isOver: boolean;
-  grades: Grade[];
+  grades: GameDayCheckResult[];
 }
 
-export interface SignedIn {
+export interface OperatorSignInResponse {
   /** The session key, which the dashboard sends with every request in addition to the cookie. */
   key: string;
   /** Whether the dashboard has its own origin, in which case all tabs may share the session key. */

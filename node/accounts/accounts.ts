@@ -6,44 +6,56 @@
  * completed at its first sign-in.
  */
 
-import { draftOf, type EntryPayload } from '../../protocol/account/entries.js';
+import { createDraftEntry, type EntryPayload } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
+import {
+  type AccountRecord,
+  type AccountView,
+  isAccountPurged,
+  isAnonymousAccount,
+} from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
+import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type DomainError, isDomainError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
-import { Administration, redacted, type UserFilter } from './administration/administration.js';
+import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
 import { RemoteUsers, type RemoteUsersDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
-import { Admission, type AdmissionDeps, isUnverified } from './admission/admission.js';
-import type { AddressSource, AdmissionRules } from './admission/policy.js';
-import { AccountKeys, activeKeys, isGranted, type WhenHere } from './auth/account-keys.js';
-import type { Sealer } from './auth/api-keys.js';
-import { Identities } from './auth/identities.js';
-import { Logins } from './auth/logins.js';
-import type { Hasher, PasswordOptions } from './auth/passwords.js';
-import { PresentedLinks } from './auth/presented-links.js';
-import { type AskRevocations, applyMissedRevocations, nextCutoff } from './auth/revocations.js';
-import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions, sessionCutoff } from './auth/session.js';
-import { acrossTakeover, type Directory, type DirectoryAccount } from './directory.js';
+import { isEmailUnverified, UserAdmission, type UserAdmissionDeps } from './admission/admission.js';
+import type { AdmissionRules, EmailAddressSource } from './admission/policy.js';
+import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
+import { AccountKeys, hasCoordinatorLease, listActiveApiKeys, type WaitForLocalAccount } from './auth/account-keys.js';
+import type { SecretCipher } from './auth/api-keys.js';
+import { LinkedIdentities } from './auth/identities.js';
+import { LoginVerifier } from './auth/logins.js';
+import type { PasswordHasher, PasswordOptions } from './auth/passwords.js';
+import { OpenedSharingLinks } from './auth/presented-links.js';
+import { applyMissedRevocations, getNextSessionCutoff, type QueryRevocations } from './auth/revocations.js';
+import {
+  getSessionsNotBefore,
+  isSessionRevoked,
+  SESSION_LIFETIME_MS_MAX,
+  type Session,
+  type SessionIssuers,
+  Sessions,
+} from './auth/session.js';
+import { type Directory, type DirectoryAccount, withTakeoverRetry } from './directory.js';
 import { accountErrors } from './errors.js';
-import { HomedAccounts, type Sought } from './homed-accounts.js';
-import type { Institutions } from './institution/institutions.js';
+import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
+import type { InstitutionLogs } from './institution/institutions.js';
 import type { RightsStore } from './institution/rights.js';
-import { People } from './people.js';
 import { Quotas } from './quotas.js';
 import { Roles } from './roles.js';
-import { Usage } from './usage.js';
-import { Visitors, type VisitorsDeps } from './visitors.js';
+import { DiskQuotaChecker } from './usage.js';
+import { UserLookup } from './user-lookup.js';
 
-export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'> {
+export interface AccountsDeps extends Pick<UserAdmissionDeps, 'audit' | 'isOwnUser'> {
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota?: (account: string) => number | null;
   store: Store;
@@ -54,18 +66,18 @@ export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'>
   clock: Clock;
   random: Random;
   signer: Signer;
-  sealer: Pick<Sealer, 'seal' | 'open'>;
+  sealer: Pick<SecretCipher, 'seal' | 'open'>;
   /** Returns the peers that may sign session tokens. Defaults to this node only. */
   trust?: () => SessionIssuers;
   /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */
-  visitors?: Pick<VisitorsDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
+  visitors?: Pick<AnonymousUsersDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   userHomes?: RemoteUsersDeps['userHomes'];
   isErased?: (account: string) => boolean;
   /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
   rights?: RightsStore;
-  institutions?: Institutions;
+  institutions?: InstitutionLogs;
   log?: Logger;
-  hasher?: Hasher | undefined;
+  hasher?: PasswordHasher | undefined;
 }
 
 export interface AccountsOptions {
@@ -75,7 +87,7 @@ export interface AccountsOptions {
   rules?: AdmissionRules;
 }
 
-export interface SignedIn {
+export interface SignInResult {
   account: string;
   /** PeerId of the account's home node; `here` is false when that is another node. */
   home: string;
@@ -84,22 +96,22 @@ export interface SignedIn {
   handOff?: string;
 }
 
-export class Accounts implements Part {
+export class Accounts implements LifecycleService {
   readonly sessions: Sessions;
-  readonly links: PresentedLinks;
+  readonly links: OpenedSharingLinks;
   readonly admins: Admins;
-  readonly admission: Admission;
+  readonly admission: UserAdmission;
   readonly keys: AccountKeys;
-  readonly identities: Identities;
+  readonly identities: LinkedIdentities;
   readonly roles: Roles;
   readonly quotas: Quotas;
-  readonly usage: Usage;
-  readonly visitors: Visitors;
-  readonly homed: HomedAccounts;
+  readonly usage: DiskQuotaChecker;
+  readonly visitors: AnonymousUsers;
+  readonly homed: HomeAccountScanner;
   readonly remote: RemoteUsers;
-  readonly administration: Administration;
-  readonly people: People;
-  private readonly logins: Logins;
+  readonly administration: UserAdministration;
+  readonly people: UserLookup;
+  private readonly logins: LoginVerifier;
   private unsubscribe: (() => void) | undefined;
 
   constructor(
@@ -109,29 +121,31 @@ export class Accounts implements Part {
     const { clock, random, signer, leases, store } = deps;
     const trust = deps.trust ?? (() => ({ issuers: [signer.peerId], coordinator: undefined, admits: () => false }));
     this.sessions = new Sessions({ clock, random, signer, leases, trust }, options);
-    this.links = new PresentedLinks(deps.sealer);
+    this.links = new OpenedSharingLinks(deps.sealer);
     this.admins = new Admins({ store, clock });
-    this.admission = new Admission(deps, options.rules);
+    this.admission = new UserAdmission(deps, options.rules);
     this.roles = new Roles(deps);
     this.quotas = new Quotas({ ...deps, roles: this.roles });
-    this.usage = new Usage({ ...deps, quotas: this.quotas });
-    this.visitors = new Visitors({
+    this.usage = new DiskQuotaChecker({ ...deps, quotas: this.quotas });
+    this.visitors = new AnonymousUsers({
       ...deps,
-      expiryClock: new CautiousClock(deps.clock),
+      expiryClock: new JumpResistantClock(deps.clock),
       log: deps.log ?? silentLogger,
       ...(deps.visitors ?? {
-        ...{ mayCome: () => false, mayStay: () => false, onCome: () => {} },
+        mayCome: () => false,
+        mayStay: () => false,
+        onCome: () => {},
         elsewhere: () => {
           throw accountErrors('elsewhere');
         },
       }),
     });
-    this.logins = new Logins(deps, options.passwordHashing);
-    this.homed = new HomedAccounts(deps);
+    this.logins = new LoginVerifier(deps, options.passwordHashing);
+    this.homed = new HomeAccountScanner(deps);
     this.remote = new RemoteUsers(deps);
-    this.administration = new Administration({ ...deps, accounts: this });
-    this.people = new People({ ...deps, accounts: this });
-    this.identities = new Identities(deps);
+    this.administration = new UserAdministration({ ...deps, accounts: this });
+    this.people = new UserLookup({ ...deps, accounts: this });
+    this.identities = new LinkedIdentities(deps);
     this.keys = new AccountKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
   }
 
@@ -158,8 +172,8 @@ export class Accounts implements Part {
   async signUp(
     request: { email: string; username: string; password: string; confirm?: string | null },
     visitor?: string,
-    source: AddressSource = 'admin',
-  ): Promise<SignedIn> {
+    source: EmailAddressSource = 'admin',
+  ): Promise<SignInResult> {
     const email = checkEmail(request.email);
     this.admission.require({ action: 'sign-up', email, source });
     const username = checkUsername(request.username);
@@ -182,7 +196,7 @@ export class Accounts implements Part {
    * @throws `accounts/provider-only`, `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/deleted`,
    * `accounts/busy`, `directory/away`
    */
-  async signIn(attempt: { login: string; password: string; from: string }): Promise<SignedIn> {
+  async signIn(attempt: { login: string; password: string; from: string }): Promise<SignInResult> {
     const { audit } = this.deps;
     try {
       const signedIn = await this.checkSignIn(attempt);
@@ -198,7 +212,7 @@ export class Accounts implements Part {
     }
   }
 
-  private async checkSignIn(attempt: Parameters<Logins['check']>[0]): Promise<SignedIn> {
+  private async checkSignIn(attempt: Parameters<LoginVerifier['check']>[0]): Promise<SignInResult> {
     const { account: found, handOff } = await this.logins.check(attempt);
     const here = this.isHome(found.account);
     if (here) {
@@ -217,7 +231,7 @@ export class Accounts implements Part {
    */
   async sessionOf(
     token: string,
-    whenHere: WhenHere = this.mustBeHere,
+    whenHere: WaitForLocalAccount = this.mustBeHere,
   ): Promise<{ session: Session; view: AccountView } | undefined> {
     const session = this.sessions.open(token);
     if (!session || this.deps.isErased?.(session.account)) return undefined;
@@ -228,7 +242,7 @@ export class Accounts implements Part {
     await whenHere(session.account);
     const view = await this.deps.accountLog.view(session.account);
     const record = view.get('account', session.account);
-    if (!record || record.deleted || isRevoked(session, view)) return undefined;
+    if (!record || record.deleted || isSessionRevoked(session, view)) return undefined;
     if (session.actor !== undefined && !(await this.administration.mayAct(session.actor, session.account)))
       return undefined;
     return { session, view };
@@ -236,18 +250,23 @@ export class Accounts implements Part {
 
   async signOut(session: Pick<Session, 'account' | 'id'>): Promise<void> {
     // Retain the revocation for the maximum lifetime: renewed tokens of this session may expire later than this one.
-    const expiresAt = this.deps.clock.now() + LIFE_MS_MAX;
+    const expiresAt = this.deps.clock.now() + SESSION_LIFETIME_MS_MAX;
     await this.append(session.account, 'session.revoked', { id: session.id, expiresAt });
   }
 
   /** Issues a new session, which stays valid until the account's sessions are next revoked. */
   async openSession(account: string, actor?: Session['actor']): Promise<{ token: string; session: Session }> {
-    return this.sessions.issue(account, undefined, actor, sessionCutoff(await this.deps.accountLog.view(account)));
+    return this.sessions.issue(
+      account,
+      undefined,
+      actor,
+      getSessionsNotBefore(await this.deps.accountLog.view(account)),
+    );
   }
 
   /** Revokes all sessions of the account. */
   async signOutEverywhere(account: string): Promise<void> {
-    const sessionsNotBefore = await nextCutoff(this.deps, account, 1);
+    const sessionsNotBefore = await getNextSessionCutoff(this.deps, account, 1);
     await this.append(account, 'account.updated', { id: account, sessionsNotBefore });
   }
 
@@ -260,7 +279,7 @@ export class Accounts implements Part {
     // The order matters: a network session can open a session here, and a session here can create a key.
     const networkSessionsEnded = (await this.deps.directory.endSessions?.(account)) ?? true;
     await this.signOutEverywhere(account);
-    const keys = activeKeys(await this.deps.accountLog.view(account)).length;
+    const keys = listActiveApiKeys(await this.deps.accountLog.view(account)).length;
     await this.keys.revokeAll(account);
     return { keys, networkSessionsEnded };
   }
@@ -274,7 +293,7 @@ export class Accounts implements Part {
     change: { current?: string; password: string; confirm?: string | null },
   ): Promise<void> {
     const password = checkPassword(change.password, change.confirm);
-    const known = await acrossTakeover(this.deps.directory, () => this.deps.directory.byId(account));
+    const known = await withTakeoverRetry(this.deps.directory, () => this.deps.directory.byId(account));
     if (!known) throw accountErrors('not-found', { id: account });
     // The current password is omitted only for an authorised reset, which the caller has already checked.
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
@@ -282,14 +301,14 @@ export class Accounts implements Part {
     await this.deps.directory.update(account, { passwordHash });
     // The real owner of an unverified address may be reclaiming the account, so revoke the registrant's credentials.
     const record = (await this.deps.accountLog.view(account)).get('account', account);
-    if (change.current === undefined && record && isUnverified(record)) {
+    if (change.current === undefined && record && isEmailUnverified(record)) {
       await this.identities.unlink(account);
       await this.keys.revokeAll(account);
     }
     await this.append(account, 'account.updated', {
       id: account,
       passwordHash,
-      sessionsNotBefore: await nextCutoff(this.deps, account, 0),
+      sessionsNotBefore: await getNextSessionCutoff(this.deps, account, 0),
     });
   }
 
@@ -300,7 +319,7 @@ export class Accounts implements Part {
   async rename(
     account: string,
     change: { email?: string; username?: string },
-    source: AddressSource = 'admin',
+    source: EmailAddressSource = 'admin',
   ): Promise<void> {
     const before = await this.record(account);
     const email = change.email === undefined ? before.email : checkEmail(change.email);
@@ -328,7 +347,7 @@ export class Accounts implements Part {
     let value: T | undefined;
     await this.deps.accountLog.append(account, (view) => {
       value = change(view.get('account', account)?.preferences[key] ?? null);
-      return [draftOf('account.updated', { id: account, preferences: { [key]: value } })];
+      return [createDraftEntry('account.updated', { id: account, preferences: { [key]: value } })];
     });
     return value as T;
   }
@@ -352,7 +371,7 @@ export class Accounts implements Part {
   }
 
   /** Applies key and session revocations that this node missed for the account. */
-  takeBack(account: string, ask: AskRevocations): Promise<void> {
+  takeBack(account: string, ask: QueryRevocations): Promise<void> {
     return applyMissedRevocations(this.deps.accountLog, account, ask);
   }
 
@@ -370,17 +389,17 @@ export class Accounts implements Part {
   /** Like `viewOf`, but treats a purged account as not found. Use it for API responses. */
   async servedViewOf(account: string): Promise<AccountView> {
     const view = await this.viewOf(account);
-    if (isPurged(view)) throw accountErrors('not-found', { id: account });
+    if (isAccountPurged(view)) throw accountErrors('not-found', { id: account });
     return view;
   }
 
   /** Returns the account record, redacted if the account was purged. */
   async record(account: string): Promise<AccountRecord> {
-    return redacted((await this.viewOf(account)).get('account', account) as AccountRecord);
+    return redactIfPurged((await this.viewOf(account)).get('account', account) as AccountRecord);
   }
 
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
-    return acrossTakeover(this.deps.directory, () => this.deps.directory.find(login));
+    return withTakeoverRetry(this.deps.directory, () => this.deps.directory.find(login));
   }
 
   /** Resolves a public name or e-mail address to an account id from local logs, without querying the directory. */
@@ -399,7 +418,7 @@ export class Accounts implements Part {
   }
 
   /** Yields the views of this node's accounts that may match the filter. */
-  views(filter?: Sought): AsyncIterable<AccountView> {
+  views(filter?: AccountScanFilter): AsyncIterable<AccountView> {
     return this.homed.views(filter);
   }
 
@@ -428,7 +447,7 @@ export class Accounts implements Part {
   }
 
   /** Completes a sign-in that was authenticated without a password. This node must be the account's home. */
-  async signedIn(account: string, via?: 'provider' | 'password-link'): Promise<SignedIn> {
+  async signedIn(account: string, via?: 'provider' | 'password-link'): Promise<SignInResult> {
     await this.mustBeHere(account);
     if (via !== undefined) await this.deps.audit?.record({ type: 'sign-in', actor: account, via });
     return { account, home: this.deps.signer.peerId, here: true, ...(await this.handOff(account)) };
@@ -445,38 +464,41 @@ export class Accounts implements Part {
     }
   }
 
-  private readonly mustBeHere: WhenHere = async (account) => {
+  private readonly mustBeHere: WaitForLocalAccount = async (account) => {
     if (!this.isHome(account)) throw accountErrors('elsewhere');
   };
 
   /** Loads a view only if the account has a lease or is in the directory, because ids are untrusted input. */
   private async knownView(account: string): Promise<AccountView | undefined> {
-    const known = isGranted(this.deps.leases, account) || (await this.deps.directory.byId(account)) !== undefined;
+    const known =
+      hasCoordinatorLease(this.deps.leases, account) || (await this.deps.directory.byId(account)) !== undefined;
     return known ? this.deps.accountLog.view(account) : undefined;
   }
 
-  private async ensureCreated(known: DirectoryAccount, source: AddressSource): Promise<void> {
+  private async ensureCreated(known: DirectoryAccount, source: EmailAddressSource): Promise<void> {
     const { account, email, username, passwordHash } = known;
     const view = await this.deps.accountLog.view(account);
-    const isDone = (record: AccountRecord | undefined) => record !== undefined && !isVisitor(record);
+    const isDone = (record: AccountRecord | undefined) => record !== undefined && !isAnonymousAccount(record);
     if (isDone(view.get('account', account))) return;
     const createdAt = this.deps.clock.now();
     await this.deps.accountLog.append(account, (current) => {
       const record = current.get('account', account);
       if (isDone(record)) return [];
       const names = { id: account, email, username, passwordHash };
-      const first = record ? draftOf('account.updated', names) : draftOf('account.created', { ...names, createdAt });
+      const first = record
+        ? createDraftEntry('account.updated', names)
+        : createDraftEntry('account.created', { ...names, createdAt });
       return [first, ...this.admission.draftsForNew(account, source)];
     });
     await this.deps.audit?.record({ type: 'sign-up', owner: account, details: { by: source } });
   }
 
-  private async append<T extends Parameters<typeof draftOf>[0]>(
+  private async append<T extends Parameters<typeof createDraftEntry>[0]>(
     account: string,
     type: T,
     payload: EntryPayload<T>,
   ): Promise<void> {
-    await this.deps.accountLog.append(account, () => [draftOf(type, payload)]);
+    await this.deps.accountLog.append(account, () => [createDraftEntry(type, payload)]);
   }
 
   /** @deprecated Kept for programs written against 0.1.0. Use `view.usage()`. */

@@ -2,7 +2,7 @@
  * Derives audit events from the entries that this node writes to account logs. Every change of a permission or a credential
  * is such an entry, so a new route or record kind is audited without code of its own. Pure.
  */
-import type { Entry, JsonObject } from '../../protocol/account/entry.js';
+import type { AccountLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { AuditEvent } from './audit-log.js';
 
 /** Payload fields that hold permissions, as flags or lists of ids. */
@@ -11,22 +11,22 @@ const PERMISSION_FIELDS = ['published', 'importable', 'access', 'grants', 'newAc
 const ACCOUNT_FIELDS = ['email', 'username', 'passwordHash', 'deleted', 'sessionsNotBefore'];
 const CREDENTIAL_KINDS = ['key', 'identity', 'impersonation'];
 
-export function auditEventOf({
+export function deriveAuditEvent({
   account,
   type,
   payload,
-}: Pick<Entry, 'account' | 'type' | 'payload'>): AuditEvent | undefined {
+}: Pick<AccountLogEntry, 'account' | 'type' | 'payload'>): AuditEvent | undefined {
   const [kind = '', verb] = type.split('.');
   const subject = { action: type, owner: account, kind, id: typeof payload.id === 'string' ? payload.id : undefined };
   if (CREDENTIAL_KINDS.includes(kind) || type === 'account.purged') return { type: 'account', ...subject };
   const changed = type === 'account.updated' ? ACCOUNT_FIELDS.filter((field) => payload[field] !== undefined) : [];
   if (changed.length > 0) return { type: 'account', ...subject, details: { changed } };
-  const details = kind === 'role' ? { users: idsIn(payload.users) } : extractPermissions(verb, payload);
+  const details = kind === 'role' ? { users: extractEntityIds(payload.users) } : extractPermissions(verb, payload);
   return details && { type: 'permission', ...subject, details };
 }
 
 /** The entity ids in a value or a list of values. */
-export function idsIn(value: unknown): string[] {
+export function extractEntityIds(value: unknown): string[] {
   return [value].flat().filter((one): one is string => typeof one === 'string' && /^[0-9a-f]{16}$/.test(one));
 }
 
@@ -43,7 +43,7 @@ function extractPermissions(verb: string | undefined, payload: JsonObject): Audi
     // start.
     if (value === undefined || (verb === 'created' && value !== true)) continue;
     details ??= {};
-    details[field] = typeof value === 'boolean' ? value : idsIn(value);
+    details[field] = typeof value === 'boolean' ? value : extractEntityIds(value);
   }
   return details;
 }

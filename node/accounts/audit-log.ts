@@ -8,9 +8,9 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { Recent } from '../../protocol/runtime/recent.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 
@@ -34,7 +34,7 @@ export interface AuditEvent {
   details?: Record<string, boolean | number | string | string[]> | undefined;
 }
 
-export type Actor = Pick<AuditEvent, 'actor' | 'via'>;
+export type AuditActor = Pick<AuditEvent, 'actor' | 'via'>;
 
 export interface AuditRecord extends AuditEvent {
   /** Sequence number, which increases with each audit event on this node. */
@@ -60,16 +60,16 @@ export interface AuditLogDeps {
 
 export const AUDIT_EVENTS_MAX = 200_000;
 /** The web client polls, so identical reads within this time are recorded once. */
-export const FOLD_MS = 3_600_000;
+export const AUDIT_DEDUP_WINDOW_MS = 3_600_000;
 const DEDUP_KEYS_MAX = 10_000;
 const TRIM_BATCH = 5000;
 const NS = NODE_NAMESPACE.audit;
 
-export class AuditLog implements Part {
+export class AuditLog implements LifecycleService {
   /** The position of the newest event of each type. */
   private readonly positions = new Map<AuditType, number>();
-  private readonly suppressedUntil = new Recent<string, number>(DEDUP_KEYS_MAX);
-  private readonly scope = new AsyncLocalStorage<{ actor: Actor | undefined }>();
+  private readonly suppressedUntil = new LruCache<string, number>(DEDUP_KEYS_MAX);
+  private readonly scope = new AsyncLocalStorage<{ actor: AuditActor | undefined }>();
   private openScopes = 0;
   private seq = 0;
   private lastWrite: Promise<void> = Promise.resolve();
@@ -122,8 +122,8 @@ export class AuditLog implements Part {
   }
 
   /** Attributes the audit events of `work` to `actor` by default, until `work` calls `end` (exactly once). */
-  withActor<T>(actor: Actor, work: (end: () => void) => T): T {
-    const scope: { actor: Actor | undefined } = { actor };
+  withActor<T>(actor: AuditActor, work: (end: () => void) => T): T {
+    const scope: { actor: AuditActor | undefined } = { actor };
     this.openScopes += 1;
     return this.scope.run(scope, work, () => {
       // Background work that inherited the scope does not act for the caller.
@@ -152,7 +152,7 @@ export class AuditLog implements Part {
   private isRepeated(event: AuditEvent, now: number): boolean {
     const key = JSON.stringify(event);
     if (now < (this.suppressedUntil.get(key) ?? 0)) return true;
-    this.suppressedUntil.set(key, now + FOLD_MS);
+    this.suppressedUntil.set(key, now + AUDIT_DEDUP_WINDOW_MS);
     return false;
   }
 

@@ -5,16 +5,16 @@
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
-  acrossTakeover,
   type Directory,
   type DirectoryAccount,
-  type PasswordCheck,
+  type PasswordVerifier,
   type VerifiedSignIn,
+  withTakeoverRetry,
 } from './directory.js';
 
 type Change = { email?: string; username?: string; passwordHash?: string };
 
-export class CurrentDirectory implements Directory {
+export class DelegatingUserDirectory implements Directory {
   private network: Directory | undefined;
   private changing: () => void = () => {};
 
@@ -67,7 +67,7 @@ export class CurrentDirectory implements Directory {
     return this.retryDuringTakeover(() => this.directoryFor(account).update(account, change));
   }
 
-  async signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn> {
+  async signIn(login: string, password: string, check: PasswordVerifier): Promise<VerifiedSignIn> {
     const { network, own } = this;
     if (network === undefined) return own.signIn(login, password, check);
     try {
@@ -90,7 +90,7 @@ export class CurrentDirectory implements Directory {
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
-    return acrossTakeover(this.network, request);
+    return withTakeoverRetry(this.network, request);
   }
 
   private directoryFor(account: string): Directory {

@@ -17,7 +17,7 @@ export interface DirectoryAccount {
 }
 
 /** Password verification for a directory that stores hashes. Concurrency is limited, and unknown names take as long. */
-export interface PasswordCheck {
+export interface PasswordVerifier {
   verify(passwordHash: string, password: string): Promise<boolean>;
   verifyNobody(password: string): Promise<false>;
 }
@@ -50,7 +50,7 @@ export interface Directory {
    * directory reveals a password hash only to the account's home node.
    * @throws `directory/wrong-password` (also for an unknown name), `directory/busy`, `directory/away`
    */
-  signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn>;
+  signIn(login: string, password: string, check: PasswordVerifier): Promise<VerifiedSignIn>;
   /**
    * Revokes the sessions at the network's address. Returns false if the coordinator's version cannot do so.
    * @throws `directory/away`
@@ -66,7 +66,7 @@ export interface Directory {
 }
 
 /** Runs a directory request, retrying while the standby takes over. Use only for requests that have no fallback. */
-export function acrossTakeover<T>(
+export function withTakeoverRetry<T>(
   directory: Pick<Directory, 'retryDuringTakeover'> | undefined,
   request: () => Promise<T>,
 ): Promise<T> {

@@ -9,7 +9,7 @@
  */
 import { z } from 'zod';
 import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 
@@ -30,7 +30,7 @@ const gone = z.object({
 type LostLease = z.output<typeof gone>;
 type HeldLease = WriteLease & { arriving: boolean };
 
-export class HeldLeases implements LeaseSource, Part {
+export class HeldLeases implements LeaseSource, LifecycleService {
   private readonly held = new Map<string, HeldLease>();
   private readonly gone = new Map<string, LostLease>();
   /** Lease grants that are still being written to disk. */

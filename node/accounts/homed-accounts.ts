@@ -2,20 +2,25 @@
  * Scans the accounts whose home is this node, for administrators. A scan reads the account summaries first, loads only
  * accounts that may match, and does not evict active users from the cache.
  */
-import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
+import {
+  type AccountRecord,
+  type AccountView,
+  isAccountPurged,
+  isAnonymousAccount,
+} from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import type { Counted } from '../../protocol/log/census.js';
-import type { Tally } from '../../protocol/log/tally.js';
-import { nextTurn } from '../../protocol/runtime/clock.js';
+import type { StoredAccountSummary } from '../../protocol/log/account-summaries.js';
+import type { AccountTotals } from '../../protocol/log/account-totals.js';
+import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
 
 const VIEWS_PER_YIELD = 32;
 
 /** Filter that narrows a scan to the accounts that may contain a match. */
-export interface Sought {
+export interface AccountScanFilter {
   /** Selects only the account that owns the record with this id. */
   ownerOf?: string | null | undefined;
   /** Selects only accounts whose aggregate counts satisfy this predicate. */
-  has?: (tally: Tally) => boolean;
+  has?: (tally: AccountTotals) => boolean;
   /**
    * Selects only accounts changed at or after the returned time, most recent first. Called before each account, so a
    * caller that wants only the newest results can raise the cutoff during the scan.
@@ -23,7 +28,7 @@ export interface Sought {
   changedSince?: (() => number) | undefined;
 }
 
-export class HomedAccounts {
+export class HomeAccountScanner {
   constructor(
     private readonly deps: { accountLog: Pick<AccountLog, 'census' | 'view' | 'ownerOf'>; leases: LeaseSource },
   ) {}
@@ -31,27 +36,27 @@ export class HomedAccounts {
   /** Yields this node's registered users, oldest first. `includes` adds accounts that have another home node. */
   async *users(
     includes?: (account: string) => boolean,
-  ): AsyncIterable<{ record: AccountRecord; tally: Tally | undefined }> {
+  ): AsyncIterable<{ record: AccountRecord; tally: AccountTotals | undefined }> {
     for await (const counted of this.counted(includes)) {
       const record = await this.deps.accountLog.census.recordOf(counted);
-      if (record !== undefined && !isVisitor(record)) yield { record, tally: counted.tally };
+      if (record !== undefined && !isAnonymousAccount(record)) yield { record, tally: counted.tally };
     }
   }
 
-  async *views({ ownerOf, has = () => true, changedSince }: Sought = {}): AsyncIterable<AccountView> {
+  async *views({ ownerOf, has = () => true, changedSince }: AccountScanFilter = {}): AsyncIterable<AccountView> {
     if (ownerOf) {
       const account = await this.deps.accountLog.ownerOf(ownerOf);
       if (account !== undefined && this.isHome(account)) yield* this.unlessPurged(account);
       return;
     }
-    const found: Counted[] = [];
+    const found: StoredAccountSummary[] = [];
     for await (const counted of this.counted())
       if (counted.tally === undefined || has(counted.tally)) found.push(counted);
     if (changedSince) found.sort((a, b) => b.changedUntil - a.changedUntil);
     for (const [index, { account, changedUntil }] of found.entries()) {
       if (changedSince && changedUntil < changedSince()) return;
       // Cached accounts load without I/O, so yield to the event loop periodically.
-      if (index % VIEWS_PER_YIELD === VIEWS_PER_YIELD - 1) await nextTurn();
+      if (index % VIEWS_PER_YIELD === VIEWS_PER_YIELD - 1) await yieldToEventLoop();
       yield* this.unlessPurged(account);
     }
   }
@@ -62,10 +67,10 @@ export class HomedAccounts {
 
   private async *unlessPurged(account: string): AsyncIterable<AccountView> {
     const view = await this.view(account);
-    if (!isPurged(view)) yield view;
+    if (!isAccountPurged(view)) yield view;
   }
 
-  private async *counted(includes?: (account: string) => boolean): AsyncIterable<Counted> {
+  private async *counted(includes?: (account: string) => boolean): AsyncIterable<StoredAccountSummary> {
     for await (const counted of this.deps.accountLog.census.all()) {
       if (this.isHome(counted.account) || includes?.(counted.account)) yield counted;
     }

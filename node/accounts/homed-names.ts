@@ -3,17 +3,17 @@
  * their home node while the network's directory is unreachable. It is built on first use from the account summaries;
  * afterwards only renamed accounts are re-read.
  */
-import { type AccountRecord, isVisitor } from '../../protocol/account/records.js';
-import type { AccountLog, Applied, LeaseSource } from '../../protocol/log/account-log.js';
-import type { Counted } from '../../protocol/log/census.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { type AccountRecord, isAnonymousAccount } from '../../protocol/account/records.js';
+import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../protocol/log/account-log.js';
+import type { StoredAccountSummary } from '../../protocol/log/account-summaries.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 
-export class HomedNames {
+export class LocalLoginIndex {
   /** Maps a name to the accounts that use or once used it. Lookups skip stale entries. */
   private readonly names = new Map<string, string[]>();
   /** Accounts whose names must be re-read. Undefined means that the whole index must be rebuilt. */
   private renamed: Set<string> | undefined;
-  private readonly mutex = new Limit(1);
+  private readonly mutex = new Semaphore(1);
 
   constructor(private readonly deps: { accountLog: AccountLog; leases: LeaseSource }) {}
 
@@ -37,7 +37,7 @@ export class HomedNames {
     return (await this.deps.accountLog.view(account)).get('account', account);
   }
 
-  applied(entries: Applied['entries']): void {
+  applied(entries: EntriesAppliedEvent['entries']): void {
     for (const { account, type, payload } of entries) {
       const isRenamed = type === 'account.updated' && (payload.email !== undefined || payload.username !== undefined);
       if (isRenamed || type === 'account.created') this.renamed?.add(account);
@@ -57,15 +57,17 @@ export class HomedNames {
     }
   }
 
-  private async addToIndex(counted: Counted): Promise<void> {
+  private async addToIndex(counted: StoredAccountSummary): Promise<void> {
     for (const name of await this.namesOf(counted)) {
       const known = this.names.get(name) ?? [];
       if (!known.includes(counted.account)) this.names.set(name, known.concat(counted.account));
     }
   }
 
-  private async namesOf(counted: Counted): Promise<string[]> {
+  private async namesOf(counted: StoredAccountSummary): Promise<string[]> {
     const record = await this.deps.accountLog.census.recordOf(counted);
-    return record === undefined || isVisitor(record) ? [] : [record.username.toLowerCase(), record.email.toLowerCase()];
+    return record === undefined || isAnonymousAccount(record)
+      ? []
+      : [record.username.toLowerCase(), record.email.toLowerCase()];
   }
 }

@@ -11,8 +11,8 @@
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import type { Directory, DirectoryAccount, PasswordCheck, VerifiedSignIn } from './directory.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type { Directory, DirectoryAccount, PasswordVerifier, VerifiedSignIn } from './directory.js';
 
 const NS = {
   account: 'directory.account',
@@ -22,7 +22,7 @@ const NS = {
 } as const;
 
 /** Store namespaces that are keyed by e-mail address or username. */
-export const NAME_NAMESPACES = [NS.email, NS.username];
+export const LOGIN_NAME_NAMESPACES = [NS.email, NS.username];
 
 interface StoredKey {
   account: string;
@@ -30,7 +30,7 @@ interface StoredKey {
 }
 
 export class LocalDirectory implements Directory {
-  private readonly mutex = new Limit(1);
+  private readonly mutex = new Semaphore(1);
 
   constructor(private readonly deps: { store: Store; peerId: string; onClaimed?: (account: string) => void }) {}
 
@@ -102,13 +102,14 @@ export class LocalDirectory implements Directory {
   /** Deletes the rows of an erased account, which frees its address and name. */
   erase(account: string): Promise<void> {
     return this.mutex.run(async () => {
-      for (const ns of NAME_NAMESPACES) await deleteRows(this.deps.store, ns, {}, (_name, owner) => owner === account);
+      for (const ns of LOGIN_NAME_NAMESPACES)
+        await deleteRows(this.deps.store, ns, {}, (_name, owner) => owner === account);
       await deleteRows(this.deps.store, NS.key, {}, (_hash, value) => value.includes(`"${account}"`));
       await this.deps.store.commit([{ ns: NS.account, key: account, delete: true }]);
     });
   }
 
-  async signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn> {
+  async signIn(login: string, password: string, check: PasswordVerifier): Promise<VerifiedSignIn> {
     const account = await this.find(login);
     const isCorrect = account ? await check.verify(account.passwordHash, password) : await check.verifyNobody(password);
     if (!account || !isCorrect) throw directoryErrors('wrong-password');

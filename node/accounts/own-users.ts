@@ -1,8 +1,8 @@
 /** Determines whether a user signed up at this node's institution, regardless of the current home node. */
 import type { MemberList } from '../../protocol/trust/members.js';
-import { nodeNumberOf } from '../../protocol/wire/ids.js';
+import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 
-export interface OwnUserFacts {
+export interface UserOriginInfo {
   /** This node's name and number in its network. Undefined on a standalone node. */
   self: { name: string; nodeNumber: number } | undefined;
   /** Whether this node created the account before it joined. Such an id carries a randomly drawn number. */
@@ -14,9 +14,12 @@ export interface OwnUserFacts {
 }
 
 /** Whether the user signed up at this node's institution (any node with the same name). False if unknown. */
-export function isOwnUser(account: string, { self, isFromBeforeJoining, origin, members }: OwnUserFacts): boolean {
+export function isOwnInstitutionUser(
+  account: string,
+  { self, isFromBeforeJoining, origin, members }: UserOriginInfo,
+): boolean {
   if (self === undefined || isFromBeforeJoining) return true;
   if (origin !== undefined && members !== undefined) return members.institutionOf(origin) === self.name;
-  const number = nodeNumberOf(account);
+  const number = getNodeNumberFromId(account);
   return [self, ...(members?.list() ?? [])].some(({ nodeNumber, name }) => nodeNumber === number && name === self.name);
 }

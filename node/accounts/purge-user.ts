@@ -1,7 +1,7 @@
 /** Permanently removes a deleted user's keys, identities and histories. Safe to repeat after a crash. */
 import type { Accounts } from './accounts.js';
 
-export interface PurgeDeps {
+export interface PurgeUserDeps {
   accounts: Pick<Accounts, 'purge' | 'viewOf'>;
   histories: { delete(account: string, id: string, options: { purge: boolean }): Promise<unknown> };
 }
@@ -10,7 +10,7 @@ export interface PurgeDeps {
  * Purges a deleted account and all its histories.
  * @throws `accounts/not-deleted`
  */
-export async function purgeUser({ accounts, histories }: PurgeDeps, account: string): Promise<void> {
+export async function purgeUser({ accounts, histories }: PurgeUserDeps, account: string): Promise<void> {
   await accounts.purge(account);
   const remaining = [...(await accounts.viewOf(account)).list('history')].filter(({ purged }) => !purged);
   for (const { id } of remaining) await histories.delete(account, id, { purge: true });

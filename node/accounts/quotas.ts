@@ -8,22 +8,22 @@ import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import { applicableQuotas, defaultQuota, type UserKind } from './institution/quota-choice.js';
 import {
-  groupsIn,
-  listed,
-  ownQuotaName,
-  type Right,
-  type Rights,
+  buildUserRemovalChanges,
+  getPersonalQuotaName,
+  type InstitutionRights,
+  listByDeletedState,
+  listUserGroups,
   type RightsChange,
   type RightsStore,
-  withoutUser,
+  type RoleGroupOrQuota,
 } from './institution/rights.js';
-import { distinctName } from './institution/rights-entries.js';
-import { RowRights } from './institution/row-rights.js';
-import { type Roles, refuseTaken } from './roles.js';
+import { appendIdToName } from './institution/rights-entries.js';
+import { RowBackedRightsStore } from './institution/row-rights.js';
+import { assertNameAvailable, type Roles } from './roles.js';
 
-export { OWN_QUOTA_DESCRIPTION, ownQuotaName } from './institution/rights.js';
+export { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION } from './institution/rights.js';
 
-export type Quota = Right<'quota'>;
+export type Quota = RoleGroupOrQuota<'quota'>;
 
 const UNITS = ['', 'K', 'M', 'G', 'T', 'P', 'E'];
 
@@ -38,7 +38,7 @@ export class Quotas {
       rights?: RightsStore;
     },
   ) {
-    this.rights = deps.rights ?? new RowRights(deps.store);
+    this.rights = deps.rights ?? new RowBackedRightsStore(deps.store);
   }
 
   start(): Promise<void> {
@@ -51,7 +51,7 @@ export class Quotas {
 
   /** Lists the active or the deleted quotas in order of creation. */
   list({ deleted }: { deleted: boolean }): Quota[] {
-    return listed(this.rights.own().quota, deleted);
+    return listByDeletedState(this.rights.own().quota, deleted);
   }
 
   /**
@@ -62,15 +62,15 @@ export class Quotas {
     const own = this.rights.own();
     const rights = this.rights.of(account) ?? own;
     if (rights.quota.size === 0) return undefined;
-    const memberships = rights === own ? this.deps.roles.groupsOf(account) : groupsIn(rights, account);
+    const memberships = rights === own ? this.deps.roles.groupsOf(account) : listUserGroups(rights, account);
     const groups = new Set(memberships.map(({ id }) => id));
-    const active = listed(rights.quota, false);
+    const active = listByDeletedState(rights.quota, false);
     const assigned = active.filter(
       ({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)),
     );
     const nodes = { origin: this.rights.nodeOf(account), self: this.rights.self };
     const { quotas, byDefault } = applicableQuotas({ active, given: assigned }, kind, nodes);
-    return limitOf(quotas, byDefault);
+    return computeQuotaLimit(quotas, byDefault);
   }
 
   /**
@@ -94,7 +94,7 @@ export class Quotas {
   async create(fields: Omit<Quota, 'id' | 'deleted'>): Promise<Quota> {
     const after = { ...fields, id: this.deps.ids.next(), deleted: false };
     await this.rights.update((own) => {
-      refuseTaken('quota', own.quota, after.name);
+      assertNameAvailable('quota', own.quota, after.name);
       return [{ kind: 'quota', id: after.id, after }, ...formerDefaults(own, after)];
     });
     return after;
@@ -111,7 +111,7 @@ export class Quotas {
     const isAssigned = Boolean(change.users ?? change.groups ?? change.defaultFor);
     const after = { ...before, ...change, ...(isAssigned && before.importedFrom ? { importedFrom: null } : {}) };
     await this.rights.update((own) => {
-      refuseTaken('quota', own.quota, after.name, id);
+      assertNameAvailable('quota', own.quota, after.name, id);
       const displaced = after.importedFrom && !before.deleted ? [] : formerDefaults(own, after);
       return [{ kind: 'quota', id, before, after }, ...displaced, ...duplicatesOf(own, id)];
     });
@@ -124,14 +124,14 @@ export class Quotas {
 
   /** Removes the user from all quotas and purges the user's personal quota. */
   async removeUser(account: string): Promise<void> {
-    const personal = [...this.rights.own().quota.values()].find(({ name }) => name === ownQuotaName(account));
+    const personal = [...this.rights.own().quota.values()].find(({ name }) => name === getPersonalQuotaName(account));
     if (personal !== undefined) await this.remove(personal.id);
-    await this.rights.update((own) => withoutUser(own, 'quota', account));
+    await this.rights.update((own) => buildUserRemovalChanges(own, 'quota', account));
   }
 }
 
 /** Returns the changes that unset the previous defaults when `quota` becomes the default for a kind of user. */
-function formerDefaults(own: Rights, quota: Quota): RightsChange[] {
+function formerDefaults(own: InstitutionRights, quota: Quota): RightsChange[] {
   if (quota.defaultFor === null || quota.deleted) return [];
   return [...own.quota.values()]
     .filter(({ id, defaultFor }) => id !== quota.id && defaultFor === quota.defaultFor)
@@ -142,18 +142,18 @@ function formerDefaults(own: Rights, quota: Quota): RightsChange[] {
  * Returns changes that purge duplicates of a personal quota. Two nodes may each have created one for the same user, and
  * the duplicate would otherwise still apply.
  */
-function duplicatesOf(own: Rights, id: string): RightsChange[] {
+function duplicatesOf(own: InstitutionRights, id: string): RightsChange[] {
   const quota = own.quota.get(id);
-  if (!quota?.users.some((user) => quota.name === ownQuotaName(user))) return [];
+  if (!quota?.users.some((user) => quota.name === getPersonalQuotaName(user))) return [];
   return [...own.quota.values()]
-    .filter((other) => other.name === distinctName(quota.name, other.id))
+    .filter((other) => other.name === appendIdToName(quota.name, other.id))
     .map((other) => ({ kind: 'quota', id: other.id }));
 }
 
 type Amount = Pick<Quota, 'amount' | 'operation'>;
 
 /** Combines the assigned quotas and the default into a limit in bytes. Returns undefined if unlimited. */
-export function limitOf(assigned: readonly Amount[], byDefault: Amount | undefined): number | undefined {
+export function computeQuotaLimit(assigned: readonly Amount[], byDefault: Amount | undefined): number | undefined {
   const whole = assigned.filter(({ operation }) => operation === '=');
   const bases = whole.length > 0 ? whole : byDefault ? [byDefault] : [];
   if (bases.length === 0 || bases.some(({ amount }) => amount === null)) return undefined;
@@ -166,7 +166,7 @@ export function limitOf(assigned: readonly Amount[], byDefault: Amount | undefin
 }
 
 /** Parses a size such as '99 gb', '0.2T' or '1000' into bytes. Returns null for 'unlimited', undefined if invalid. */
-export function parseAmount(text: string): number | null | undefined {
+export function parseQuotaAmount(text: string): number | null | undefined {
   const clean = text.trim().toLowerCase();
   if (['unlimited', 'none', 'no limit'].includes(clean)) return null;
   const [, number, unit] = /^(\d{1,15}(?:\.\d{0,15})?|\.\d{1,15})\s*(?:([kmgtpe]?)(?:b|bytes)?)$/.exec(clean) ?? [];

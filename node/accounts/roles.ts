@@ -1,15 +1,22 @@
 /**
  * The roles and groups that administrators create for permissions and quotas. They belong to an institution
- * (docs/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each user
+ * (docs/design/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each user
  * also has a private role with the account's id, and creates roles by sharing (kinds/role.ts).
  */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
-import { groupsIn, listed, type Right, type Rights, type RightsStore, withoutUser } from './institution/rights.js';
-import { RowRights } from './institution/row-rights.js';
+import {
+  buildUserRemovalChanges,
+  type InstitutionRights,
+  listByDeletedState,
+  listUserGroups,
+  type RightsStore,
+  type RoleGroupOrQuota,
+} from './institution/rights.js';
+import { RowBackedRightsStore } from './institution/row-rights.js';
 
-export type Role = Right<'role'>;
-export type Group = Right<'group'>;
+export type Role = RoleGroupOrQuota<'role'>;
+export type Group = RoleGroupOrQuota<'group'>;
 
 /** Maximum number of roles, of groups and of quotas, all of which are held in memory. */
 const ENTRIES_MAX = 10_000;
@@ -17,10 +24,10 @@ const ENTRIES_MAX = 10_000;
 export class Roles {
   private readonly rights: RightsStore;
   /** The roles of each account, cached for as long as the snapshot is current. */
-  private readonly roleCache = new WeakMap<Rights, Map<string, string[]>>();
+  private readonly roleCache = new WeakMap<InstitutionRights, Map<string, string[]>>();
 
   constructor(private readonly deps: { store: Store; ids: { next(): string }; rights?: RightsStore }) {
-    this.rights = deps.rights ?? new RowRights(deps.store);
+    this.rights = deps.rights ?? new RowBackedRightsStore(deps.store);
   }
 
   start(): Promise<void> {
@@ -46,7 +53,7 @@ export class Roles {
   }
 
   groupsOf(account: string): Group[] {
-    return groupsIn(this.rights.own(), account);
+    return listUserGroups(this.rights.own(), account);
   }
 
   /** Returns a role of this institution or, given `owner`, the role that the id denotes in that user's permissions. */
@@ -60,17 +67,17 @@ export class Roles {
 
   /** Lists the active or the deleted roles in order of creation. */
   list({ deleted }: { deleted: boolean }): Role[] {
-    return listed(this.rights.own().role, deleted);
+    return listByDeletedState(this.rights.own().role, deleted);
   }
 
   /** Lists the active roles of the user's own institution, whichever node serves the user. */
   listFor(account: string): Role[] {
     const rights = this.rights.of(account);
-    return rights ? listed(rights.role, false) : [];
+    return rights ? listByDeletedState(rights.role, false) : [];
   }
 
   listGroups({ deleted }: { deleted: boolean }): Group[] {
-    return listed(this.rights.own().group, deleted);
+    return listByDeletedState(this.rights.own().group, deleted);
   }
 
   /**
@@ -115,27 +122,34 @@ export class Roles {
   }
 
   removeUser(account: string): Promise<void> {
-    return this.rights.update((own) => [...withoutUser(own, 'role', account), ...withoutUser(own, 'group', account)]);
+    return this.rights.update((own) => [
+      ...buildUserRemovalChanges(own, 'role', account),
+      ...buildUserRemovalChanges(own, 'group', account),
+    ]);
   }
 
   /** Updates a role or group by diffing against the record that the caller saw, so concurrent member changes merge. */
-  private async edit<K extends 'role' | 'group'>(kind: K, id: string, change: Partial<Right<K>>): Promise<Right<K>> {
-    const before = this.rights.own()[kind].get(id) as (Right<K> & Right) | undefined;
+  private async edit<K extends 'role' | 'group'>(
+    kind: K,
+    id: string,
+    change: Partial<RoleGroupOrQuota<K>>,
+  ): Promise<RoleGroupOrQuota<K>> {
+    const before = this.rights.own()[kind].get(id) as (RoleGroupOrQuota<K> & RoleGroupOrQuota) | undefined;
     if (before === undefined) throw accountErrors(kind === 'role' ? 'no-role' : 'no-group', { id });
     const after = { ...before, ...change };
     await this.rights.update((own) => {
-      refuseTaken(kind, own[kind], after.name, id);
+      assertNameAvailable(kind, own[kind], after.name, id);
       return [{ kind, id, before, after }];
     });
     return after;
   }
 
-  private getAssignedRoles(rights: Rights, account: string): string[] {
+  private getAssignedRoles(rights: InstitutionRights, account: string): string[] {
     const cache = this.roleCache.get(rights) ?? new Map<string, string[]>();
     const known = cache.get(account);
     if (known) return known;
     const direct = [...rights.role.values()].filter(({ users }) => users.includes(account)).map(({ id }) => id);
-    const byGroups = groupsIn(rights, account).flatMap(({ roles }) => roles);
+    const byGroups = listUserGroups(rights, account).flatMap(({ roles }) => roles);
     const found = [...new Set([...direct, ...byGroups])].filter((id) => rights.role.get(id)?.deleted === false);
     if (cache.size >= ENTRIES_MAX) cache.clear();
     this.roleCache.set(rights, cache.set(account, found));
@@ -143,8 +157,8 @@ export class Roles {
   }
 }
 
-function buildCreateChange(own: Rights, kind: 'role' | 'group', after: Right) {
-  refuseTaken(kind, own[kind], after.name);
+function buildCreateChange(own: InstitutionRights, kind: 'role' | 'group', after: RoleGroupOrQuota) {
+  assertNameAvailable(kind, own[kind], after.name);
   return { kind, id: after.id, after };
 }
 
@@ -152,7 +166,7 @@ function buildCreateChange(own: Rights, kind: 'role' | 'group', after: Right) {
  * Checks that a role, group or quota name is unused, and that a new record does not exceed the count limit.
  * @throws `accounts/name-taken`, `accounts/quota-exists`, `accounts/too-many`
  */
-export function refuseTaken(
+export function assertNameAvailable(
   kind: string,
   known: ReadonlyMap<string, { id: string; name: string }>,
   name: string,

@@ -1,18 +1,18 @@
 /** Checks an account's disk usage against its quota. Usage is derived from the account log, not from a counter. */
 
-import { type AccountView, isVisitor } from '../../protocol/account/records.js';
+import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { niceSize } from '../../protocol/runtime/text/amounts.js';
+import { formatGalaxySize } from '../../protocol/runtime/text/amounts.js';
 import { accountErrors } from './errors.js';
-import type { Institutions } from './institution/institutions.js';
+import type { InstitutionLogs } from './institution/institutions.js';
 import type { Quotas } from './quotas.js';
 
-export class Usage {
+export class DiskQuotaChecker {
   constructor(
     private readonly deps: {
       accountLog: Pick<AccountLog, 'view'>;
       quotas: Pick<Quotas, 'limitOf'>;
-      institutions?: Pick<Institutions, 'refresh'>;
+      institutions?: Pick<InstitutionLogs, 'refresh'>;
       hostedQuota?: (account: string) => number | null;
     },
   ) {}
@@ -20,7 +20,7 @@ export class Usage {
   /** Returns the account's quota in bytes, or undefined if unlimited. */
   limitOf(view: AccountView): number | undefined {
     const record = view.get('account', view.account);
-    return this.limitFor(view.account, record && isVisitor(record) ? 'unregistered' : 'registered');
+    return this.limitFor(view.account, record && isAnonymousAccount(record) ? 'unregistered' : 'registered');
   }
 
   /** Returns the lower of the quota from the user's institution and this node's quota for hosted users. */
@@ -41,7 +41,7 @@ export class Usage {
     if (limit === undefined) return;
     const { bytes } = view.usage();
     if (bytes + more <= limit && bytes < limit) return;
-    throw accountErrors('over-quota', { used: niceSize(bytes), limit: niceSize(limit) });
+    throw accountErrors('over-quota', { used: formatGalaxySize(bytes), limit: formatGalaxySize(limit) });
   }
 }
 

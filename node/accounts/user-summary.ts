@@ -1,5 +1,5 @@
 /** Per-user storage summaries for the admin commands and page, covering the institution's users and hosted users. */
-import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
+import { type AccountRecord, type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
 export interface UserSummary {
@@ -21,9 +21,9 @@ export interface UserSummary {
 type Source = Pick<Accounts, 'isAdmin' | 'usage'>;
 
 /** Summarises one user's storage and jobs. Returns undefined for an anonymous account. */
-export function summaryOf(accounts: Source, view: AccountView): UserSummary | undefined {
+export function summarizeUser(accounts: Source, view: AccountView): UserSummary | undefined {
   const record = view.get('account', view.account);
-  if (record === undefined || isVisitor(record)) return undefined;
+  if (record === undefined || isAnonymousAccount(record)) return undefined;
   return summary(accounts, record, {
     bytes: view.usage().bytes,
     histories: [...view.list('history')].filter((history) => !history.purged).length,
@@ -32,14 +32,14 @@ export function summaryOf(accounts: Source, view: AccountView): UserSummary | un
 }
 
 /** Summarises all users, largest storage use first. Reads two rows per account, so do not poll it. */
-export async function userSummaries(
+export async function listUserSummaries(
   accounts: Source & Pick<Accounts, 'homed'> & Partial<Pick<Accounts, 'remote'>>,
 ): Promise<UserSummary[]> {
   const users: UserSummary[] = [];
   for await (const { record, tally } of accounts.homed.users(await accounts.remote?.fetchAll())) {
     const user =
       tally?.bytes === undefined
-        ? summaryOf(accounts, await accounts.homed.view(record.id))
+        ? summarizeUser(accounts, await accounts.homed.view(record.id))
         : summary(accounts, record, { ...tally, bytes: tally.bytes });
     if (user !== undefined) users.push(user);
   }
@@ -53,7 +53,10 @@ function summary(
 ): UserSummary {
   const living = deleted ? 'disabled' : 'active';
   return {
-    ...{ id, email, username, createdAt },
+    id,
+    email,
+    username,
+    createdAt,
     state: purged ? 'deleted' : living,
     admin: accounts.isAdmin(id),
     bytes,

@@ -1,19 +1,19 @@
 /** Lists the API's route modules. Each resource has its own file, which must be added here. */
 
 import { collectionRoutes } from './datasets/collections.js';
-import { convertedRoutes } from './datasets/converted.js';
+import { datasetConversionRoutes } from './datasets/converted.js';
 import { datasetEditRoutes } from './datasets/dataset-edit.js';
 import { datasetRoutes } from './datasets/datasets.js';
 import { datatypeRoutes } from './datasets/datatypes.js';
-import { displayRoutes } from './datasets/display.js';
+import { datasetDisplayRoutes } from './datasets/display.js';
 import { drsRoutes } from './datasets/drs.js';
 import { genomeRoutes } from './datasets/genomes.js';
 import { materializeRoutes } from './datasets/materialize.js';
 import { permissionFormRoutes } from './datasets/permission-forms.js';
 import { taskRoutes } from './datasets/tasks.js';
 import { archiveRoutes } from './histories/archives.js';
-import { contentStoreRoutes } from './histories/content-stores.js';
-import { contentsRoutes } from './histories/contents.js';
+import { historyItemArchiveRoutes } from './histories/content-stores.js';
+import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
 import { historyRoutes } from './histories/histories.js';
 import { historyArchiveRoutes } from './histories/history-archives.js';
@@ -24,7 +24,7 @@ import { sharedLinkRoutes } from './histories/shared-links.js';
 import { sharingRoutes } from './histories/sharing.js';
 import { storageRoutes } from './histories/storage.js';
 import { tagRoutes } from './histories/tags.js';
-import { handOffRoutes } from './http/hand-off.js';
+import { signInHandOffRoutes } from './http/hand-off.js';
 import type { RouteFile } from './http/route-file.js';
 import { entryPointRoutes } from './jobs/entry-points.js';
 import { interactiveProxyRoutes } from './jobs/interactive-proxy.js';
@@ -35,10 +35,10 @@ import { libraryContentsRoutes } from './libraries/library-contents.js';
 import { libraryDatasetRoutes } from './libraries/library-datasets.js';
 import { libraryDownloadRoutes } from './libraries/library-download.js';
 import { libraryFolderRoutes } from './libraries/library-folders.js';
-import { absentRoutes } from './site/absent.js';
 import { configurationRoutes } from './site/configuration.js';
 import { licenseRoutes } from './site/licenses.js';
 import { tourRoutes } from './site/tours.js';
+import { emptyListRoutes } from './site/unimplemented.js';
 import { versionRoutes } from './site/version.js';
 import { containerResolverRoutes } from './tools/container-resolvers.js';
 import { dynamicToolRoutes } from './tools/dynamic-tools.js';
@@ -46,12 +46,12 @@ import { toolDataRoutes } from './tools/tool-data.js';
 import { toolDependencyRoutes } from './tools/tool-dependencies.js';
 import { toolPanelRoutes } from './tools/tool-panels.js';
 import { toolRequestRoutes } from './tools/tool-requests.js';
-import { toolRunnerRoutes } from './tools/tool-runner.js';
+import { dataSourceToolRoutes } from './tools/tool-runner.js';
 import { toolShedRepositoryRoutes } from './tools/tool-shed-repositories.js';
 import { toolRoutes } from './tools/tools.js';
 import { unprivilegedToolRoutes } from './tools/unprivileged-tools.js';
 import { landingRoutes } from './uploads/landings.js';
-import { proxyRoutes } from './uploads/proxy.js';
+import { remoteUrlProxyRoutes } from './uploads/proxy.js';
 import { remoteFileRoutes } from './uploads/remote-files.js';
 import { uploadRoutes } from './uploads/uploads.js';
 import { workbookRoutes } from './uploads/workbooks.js';
@@ -70,12 +70,12 @@ import { userKeyRoutes } from './users/user-keys.js';
 import { userLegacyRoutes } from './users/user-legacy.js';
 import { userRoutes } from './users/users.js';
 import { pageRoutes } from './visualizations/pages.js';
-import { pluginRoutes } from './visualizations/plugins.js';
+import { visualizationPluginRoutes } from './visualizations/plugins.js';
 import { visualizationRoutes } from './visualizations/visualizations.js';
 import { invocationArchiveRoutes } from './workflows/invocation-archives.js';
 import { invocationReportRoutes } from './workflows/invocation-reports.js';
 import { invocationRoutes } from './workflows/invocations.js';
-import { registryRoutes } from './workflows/registries.js';
+import { workflowRegistryRoutes } from './workflows/registries.js';
 import { workflowEditorRoutes } from './workflows/workflow-editor.js';
 import { workflowExtractionRoutes } from './workflows/workflow-extraction.js';
 import { workflowImportRoutes } from './workflows/workflow-imports.js';
@@ -83,7 +83,7 @@ import { workflowRoutes } from './workflows/workflows.js';
 
 export const ROUTE_FILES: readonly RouteFile[] = [
   userLegacyRoutes,
-  handOffRoutes,
+  signInHandOffRoutes,
   userRoutes,
   userKeyRoutes,
   admissionRoutes,
@@ -100,7 +100,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   notificationRoutes,
   licenseRoutes,
   historyArchiveRoutes,
-  contentStoreRoutes,
+  historyItemArchiveRoutes,
   invocationReportRoutes,
   historyRoutes,
   historySummaryRoutes,
@@ -108,12 +108,12 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   historyLegacyRoutes,
   sharingRoutes,
   sharedLinkRoutes,
-  contentsRoutes,
+  historyContentsRoutes,
   datasetRoutes,
   copyDatasetsRoutes,
   datasetEditRoutes,
-  displayRoutes,
-  convertedRoutes,
+  datasetDisplayRoutes,
+  datasetConversionRoutes,
   drsRoutes,
   taskRoutes,
   archiveRoutes,
@@ -123,7 +123,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   materializeRoutes,
   remoteFileRoutes,
   toolRoutes,
-  toolRunnerRoutes,
+  dataSourceToolRoutes,
   toolDependencyRoutes,
   containerResolverRoutes,
   toolPanelRoutes,
@@ -152,13 +152,13 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   libraryDownloadRoutes,
   tagRoutes,
   storageRoutes,
-  pluginRoutes,
+  visualizationPluginRoutes,
   visualizationRoutes,
   workflowRoutes,
   workflowImportRoutes,
   workflowEditorRoutes,
   workflowExtractionRoutes,
-  registryRoutes,
-  proxyRoutes,
-  absentRoutes,
+  workflowRegistryRoutes,
+  remoteUrlProxyRoutes,
+  emptyListRoutes,
 ];

@@ -8,53 +8,57 @@
 import type { Server } from 'node:http';
 import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
-import { clientAddress, isAmong, parseCidr } from '../../protocol/runtime/addresses.js';
+import { isAddressInRanges, parseCidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
-import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
-import { loadShedding } from '../../protocol/runtime/http/load-shedding.js';
-import { settleRequestId } from '../../protocol/runtime/http/request-id.js';
-import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
-import { BACKLOG, keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
-import { withoutSecrets } from '../../protocol/runtime/logging/redaction.js';
-import { KEEP_ALIVE_MS, splitHostPort, webListenError } from '../../protocol/runtime/p2p/listen.js';
-import { isSafe } from '../../protocol/wire/http-proxy.js';
+import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
+import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
+import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
+import { ensureRequestId } from '../../protocol/runtime/http/request-id.js';
+import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
+import {
+  DEFAULT_HTTP_CONNECTION_LIMITS,
+  enforceConnectionLimits,
+  TCP_LISTEN_BACKLOG,
+} from '../../protocol/runtime/http/web-connections.js';
+import { redactSecrets } from '../../protocol/runtime/logging/redaction.js';
+import { KEEP_ALIVE_MS, splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
+import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
-import { homeErrors } from '../network/homes/home-errors.js';
+import { accountHomeErrors } from '../network/homes/home-errors.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
-import { installToolOrigin } from './entrance/tool-origin.js';
+import { installToolOriginGuard } from './entrance/tool-origin.js';
 import { installAudit } from './http/audit.js';
-import { cookieOptions, hasEffects, installAuth } from './http/auth.js';
-import { installBodies } from './http/bodies.js';
-import { installConfirmedWrites } from './http/confirmed-writes.js';
+import { cookieOptions, installAuth, isStateChangingRequest } from './http/auth.js';
+import { installBodyParsers } from './http/bodies.js';
+import { installWaitForReplication } from './http/confirmed-writes.js';
 import type { ApiDeps } from './http/context.js';
-import type { RequestEffects } from './http/effects.js';
-import { answerOf, apiErrors } from './http/errors.js';
-import { installHandOff } from './http/hand-off.js';
-import { installLongAnswers } from './http/long-answers.js';
-import { answerMoved, meansMoved } from './http/moved.js';
-import { obeyNamedMethod } from './http/named-method.js';
-import { installShares } from './http/request-share.js';
+import type { RequestEffectTracker } from './http/effects.js';
+import { apiErrors, toGalaxyErrorResponse } from './http/errors.js';
+import { installSignInHandOff } from './http/hand-off.js';
+import { abortOnIdleBody, BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
+import { applyMethodOverride } from './http/method-override.js';
+import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
+import { installFairScheduling } from './http/request-share.js';
 import type { ApiContext, ApiServerOptions } from './http/route-file.js';
-import { BODY_SILENCE_MS, endWhenSilent } from './http/silent-bodies.js';
+import { installJsonStreaming } from './http/streamed-responses.js';
 import { ROUTE_FILES } from './routes.js';
-import { isAbsentResource, resourceOf } from './site/absent.js';
-import { type BootClient, createClientBoot } from './site/boot.js';
-import { followAccount, installDetours } from './site/failover.js';
+import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
+import { forwardAfterAccountMove, installFallbackRouting } from './site/failover.js';
 import { installMonitor } from './site/monitor.js';
-import { installAdmission } from './users/admission.js';
+import { getApiResourceName, isUnimplementedResource } from './site/unimplemented.js';
+import { installAdmissionCheck } from './users/admission.js';
 
 /** Serves the web client. Injected by the composition root, because adapters do not import each other. */
-export interface WebDoor {
-  register(app: FastifyInstance, boot: BootClient): Promise<void>;
+export interface WebClientAdapter {
+  register(app: FastifyInstance, boot: ClientBootstrapProvider): Promise<void>;
   /** Serves a non-API GET request that matched no route. Returns false if the path is not a known page. */
-  page(request: FastifyRequest, reply: FastifyReply, boot: BootClient): Promise<boolean>;
+  page(request: FastifyRequest, reply: FastifyReply, boot: ClientBootstrapProvider): Promise<boolean>;
 }
 
 export interface ApiServerDeps extends ApiDeps {
-  web?: WebDoor | undefined;
+  web?: WebClientAdapter | undefined;
   /** Tracks whether requests changed anything. If omitted, responses are never marked as having had no effect. */
-  effects?: RequestEffects;
+  effects?: RequestEffectTracker;
 }
 
 export interface ApiServer {
@@ -77,27 +81,27 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     logger: false,
     bodyLimit: API_BODY_BYTES_MAX,
     requestTimeout: 0,
-    connectionTimeout: BODY_SILENCE_MS,
+    connectionTimeout: BODY_IDLE_TIMEOUT_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
     forceCloseConnections: 'idle',
     // Disabled because Fastify would accept the caller's request id without validating it.
     requestIdHeader: false,
-    genReqId: ({ headers }) => settleRequestId(headers, random),
+    genReqId: ({ headers }) => ensureRequestId(headers, random),
     return503OnClosing: false,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: 512 },
     rewriteUrl: (request) => {
-      obeyNamedMethod(request);
+      applyMethodOverride(request);
       return request.url ?? '/';
     },
-    clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, clock),
+    clientErrorHandler: (error, socket) => rejectMalformedRequest(error, socket, clock),
     frameworkErrors: (error, request, reply) => fail(error, request, reply as FastifyReply),
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
-  app.addHook('onSend', addDefaultPolicy);
+  app.addHook('onSend', addDefaultCspHeader);
   if (options.monitor) installMonitor(app, options.monitor);
   await app.register(cookie);
-  await installBodies(app, deps.options['uploads.sizeMaxBytes']);
+  await installBodyParsers(app, deps.options['uploads.sizeMaxBytes']);
 
   const node = headerText(`${deps.identity.name} (${deps.identity.peerId})`);
   const stamp = (request: FastifyRequest, reply: FastifyReply) =>
@@ -109,21 +113,21 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     });
   app.addHook('onRequest', async (request, reply) => {
     stamp(request, reply);
-    endWhenSilent(request.raw, reply.raw);
-    readRestOfBody(request.raw, reply.raw, clock);
+    abortOnIdleBody(request.raw, reply.raw);
+    discardBodyAfterResponse(request.raw, reply.raw, clock);
     // The Range header applies only to GET; HEAD describes the whole resource.
     if (request.method !== 'GET') delete request.headers.range;
     // Wait for startup, or a member would respond as a standalone node. The coordinator's URL probe must not wait.
     if (!request.routeOptions.config?.public) await options.opening;
   });
-  const shedding = loadShedding();
+  const shedding = createLoadSheddingHooks();
   app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);
   app.addHook('onResponse', (request, reply, done) => {
     if (log.writes?.('debug') === false) return done();
     const data = {
       request: request.id,
       method: request.method,
-      url: withoutSecrets(request.url).slice(0, 500),
+      url: redactSecrets(request.url).slice(0, 500),
       status: reply.statusCode,
       ms: Math.round(reply.elapsedTime),
       account: request.caller?.account,
@@ -132,22 +136,24 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     done();
   });
   const fail = (error: unknown, request: FastifyRequest, reply: FastifyReply) => {
-    const response = answerOf(error);
+    const response = toGalaxyErrorResponse(error);
     if (response.internal) {
       log.error(
-        { request: request.id, method: request.method, url: withoutSecrets(request.url), err: error },
+        { request: request.id, method: request.method, url: redactSecrets(request.url), err: error },
         'request failed',
       );
       response.body.err_msg += ` Request id: ${request.id}`;
     }
-    const network = meansMoved(error) ? options.networkUrl?.() : undefined;
+    const network = isAccountMovedError(error) ? options.networkUrl?.() : undefined;
     if (network !== undefined && !reply.sent) {
       stamp(request, reply.removeHeader('content-length'));
       const message =
-        isDomainError(error) && error.kind === 'moved' ? response.body.err_msg : describeError(homeErrors('moved'));
+        isDomainError(error) && error.kind === 'moved'
+          ? response.body.err_msg
+          : describeError(accountHomeErrors('moved'));
       const isUntouched = deps.effects?.hasNone(request) ?? false;
       const cookie = cookieOptions(request, deps.options.publicUrl);
-      return answerMoved(request, reply, { network, message, isUntouched, cookie });
+      return sendAccountMoved(request, reply, { network, message, isUntouched, cookie });
     }
     // Keep the connection open until the request body is drained, or the client would never see the response.
     if (!request.raw.complete) reply.removeHeader('connection');
@@ -157,9 +163,10 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     return reply.code(response.status).removeHeader('content-length').type('application/json').send(response.body);
   };
   app.setErrorHandler((error, request, reply) => {
-    const isRepeatable = (isSafe(request) && !hasEffects(request)) || deps.effects?.hasNone(request);
-    if (meansMoved(error) && isRepeatable && !reply.sent) {
-      followAccount(context, request, reply).then(
+    const isRepeatable =
+      (isSafeToRetryRequest(request) && !isStateChangingRequest(request)) || deps.effects?.hasNone(request);
+    if (isAccountMovedError(error) && isRepeatable && !reply.sent) {
+      forwardAfterAccountMove(context, request, reply).then(
         (isAnswered) => void (isAnswered || fail(error, request, reply)),
         (reason: unknown) => void fail(reason, request, reply),
       );
@@ -173,43 +180,43 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   const { effects } = deps;
   if (effects) app.addHook('preValidation', (request, reply, done) => effects.follow(request, reply, done));
 
-  const boot = createClientBoot(deps, options);
+  const boot = createClientBootstrap(deps, options);
   const context: ApiContext = { ...deps, server: options };
   const served = new Set<string>();
   app.addHook('onRoute', ({ url }) => {
-    const resource = resourceOf(url);
+    const resource = getApiResourceName(url);
     if (resource !== undefined) served.add(resource);
   });
-  installHandOff(app, context);
-  installDetours(app, context);
-  installLongAnswers(app, log);
-  if (options.secondHolder) installConfirmedWrites(app, options.secondHolder);
+  installSignInHandOff(app, context);
+  installFallbackRouting(app, context);
+  installJsonStreaming(app, log);
+  if (options.secondHolder) installWaitForReplication(app, options.secondHolder);
   installAuth(app, deps, options);
-  installToolOrigin(app, context);
+  installToolOriginGuard(app, context);
   installDirectDownloads(app, context);
-  installAdmission(app, deps);
+  installAdmissionCheck(app, deps);
   if (deps.audit) installAudit(app, deps.audit);
-  installShares(app, clock);
+  installFairScheduling(app, clock);
   await deps.web?.register(app, boot);
   for (const register of [...ROUTE_FILES, ...(options.routes ?? [])]) register(app, context);
   app.setNotFoundHandler(async (request, reply) => {
     const path = request.url.split('?')[0] ?? '/';
     const isPage = (request.method === 'GET' || request.method === 'HEAD') && !/^\/api(\/|$)/.test(path);
     if (isPage && deps.web && (await deps.web.page(request, reply, boot))) return reply;
-    throw apiErrors(isAbsentResource(path, served) ? 'not-implemented' : 'no-endpoint', {
+    throw apiErrors(isUnimplementedResource(path, served) ? 'not-implemented' : 'no-endpoint', {
       method: request.method,
       path,
     });
   });
   const proxies = () => deps.options.trustedProxies.map(parseCidr);
-  keepRoom(
+  enforceConnectionLimits(
     app.server,
     {
       clock,
-      isProxy: (address) => isAmong(address, proxies()),
-      clientBehind: (proxy, forwardedFor) => clientAddress(proxy, forwardedFor, proxies()),
+      isProxy: (address) => isAddressInRanges(address, proxies()),
+      clientBehind: (proxy, forwardedFor) => resolveClientAddress(proxy, forwardedFor, proxies()),
     },
-    options.room ?? ROOM_LIMITS,
+    options.room ?? DEFAULT_HTTP_CONNECTION_LIMITS,
   );
 
   const { host, port } = splitHostPort(options.listen);
@@ -219,9 +226,9 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     httpServer: app.server,
     async start() {
       try {
-        await app.listen({ host, port, backlog: BACKLOG });
+        await app.listen({ host, port, backlog: TCP_LISTEN_BACKLOG });
       } catch (cause) {
-        throw webListenError(cause, options.listen);
+        throw toHttpListenError(cause, options.listen);
       }
       started = true;
       const address = app.server.address();

@@ -2,27 +2,30 @@
 
 import { EmailVerification } from '../accounts/admission/email-verification.js';
 import { checkAdmissionOptions } from '../accounts/admission/policy.js';
-import { PasswordLinks } from '../accounts/auth/password-links.js';
-import { carrierOf } from '../accounts/mail/from-options.js';
+import { PasswordResetLinks } from '../accounts/auth/password-links.js';
+import { createMailTransport } from '../accounts/mail/from-options.js';
 import { Mail } from '../accounts/mail/mail.js';
 import { Broadcasts } from '../accounts/notifications/broadcasts.js';
 import { Notifications } from '../accounts/notifications/notifications.js';
-import { Entrance } from '../accounts/openid/entrance.js';
 import { OpenId } from '../accounts/openid/openid.js';
-import { Landings } from '../data/landings/landings.js';
-import { JobNotices } from '../jobs/notices.js';
+import { OpenIdSignIn } from '../accounts/openid/sign-in.js';
+import { LandingRequests } from '../data/landings/landings.js';
+import { JobEmailNotifier } from '../jobs/notices.js';
 import type { NodeCore } from './core.js';
 
 export async function createAccountServices(core: NodeCore, siteUrl: () => string) {
   const { options, lifecycle, key, store, ids, log, accounts, neighbours, guests: leases } = core;
   const { clock, random, logger } = core.runtime;
   checkAdmissionOptions(options);
-  const mail = lifecycle.add('e-mail', new Mail({ store, clock, log: logger, carrier: await carrierOf(options) }));
+  const mail = lifecycle.add(
+    'e-mail',
+    new Mail({ store, clock, log: logger, carrier: await createMailTransport(options) }),
+  );
   const notices = lifecycle.add(
     'job notices',
-    new JobNotices({ log, leases, store, ids, mail, url: siteUrl, clock, logger }),
+    new JobEmailNotifier({ log, leases, store, ids, mail, url: siteUrl, clock, logger }),
   );
-  const passwords = new PasswordLinks({
+  const passwords = new PasswordResetLinks({
     accounts,
     mail,
     leases,
@@ -38,11 +41,11 @@ export async function createAccountServices(core: NodeCore, siteUrl: () => strin
   const broadcasts = lifecycle.add('broadcasts', new Broadcasts({ store, ids, clock }));
   const landings = lifecycle.add(
     'landing requests',
-    new Landings({ store, log, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
+    new LandingRequests({ store, log, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
   );
   const { identities } = accounts;
   const openId = new OpenId({ clock }, options['openid.providers']);
-  const entrance = new Entrance({
+  const entrance = new OpenIdSignIn({
     identities,
     accounts,
     sealer: core.keyRing,

@@ -1,32 +1,32 @@
 /** Builds the handlers for the commands that a running node receives on its control socket. Called by node.ts. */
-import { backupStatus, backupText } from '../../protocol/ops/backup/record.js';
-import { backupCommands } from '../../protocol/ops/backup/service.js';
+import { formatBackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
+import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { optionCommands } from '../../protocol/runtime/config/live-options.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
-import { bundleCommands } from '../commands/bundles.js';
-import { jobCommands } from '../commands/jobs.js';
-import { userAdminCommands } from '../commands/user-admin.js';
-import { linkCommands, userCommands } from '../commands/users.js';
-import { missingToolsOfUsers, workflowCommands } from '../commands/workflows.js';
-import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
+import { createBundleHandlers } from '../commands/bundles.js';
+import { createJobCommandHandlers } from '../commands/jobs.js';
+import { createUserAdminHandlers } from '../commands/user-admin.js';
+import { createPasswordLinkHandlers, createUserCommandHandlers } from '../commands/users.js';
+import { createWorkflowHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
+import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { awayCommand } from '../network/away/command.js';
 import { drainCommand } from '../network/drain/command.js';
 import type { Drain } from '../network/drain/drain.js';
 import { RECEIPT_FILE } from '../network/drain/receipt-file.js';
 import type { NetworkRecord } from '../network/network-record.js';
-import type { NodeStatus } from '../status/node-status.js';
-import type { Overview } from '../status/overview.js';
-import { statusText } from '../status/status-text.js';
+import type { NodeStatusReporter } from '../status/node-status.js';
+import type { AdminOverview } from '../status/overview.js';
+import { formatNodeStatus } from '../status/status-text.js';
 import type { NodeCore } from './core.js';
 import { joinCommand } from './join-command.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
-export interface ControlDeps {
+export interface NodeControlCommandDeps {
   core: NodeCore;
-  domain: Domain;
+  domain: DomainServices;
   drain: Drain;
-  status: NodeStatus;
-  overview: Overview;
+  status: NodeStatusReporter;
+  overview: AdminOverview;
   canStop: ControlHandler;
   eraseUser?: ControlHandler;
   /** Starts the network services after the running node has joined a network. */
@@ -41,22 +41,22 @@ export interface ControlDeps {
   stop: () => void;
 }
 
-export function controlCommands(deps: ControlDeps): Record<string, ControlHandler> {
+export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlHandler> {
   const { core, domain, drain, status } = deps;
   const { folder, store, blobs, accounts, neighbours } = core;
   const { toolbox, jobs, passwords, histories } = domain;
   const { clock, logger } = core.runtime;
   return {
-    ...backupCommands({ folder, store, blobs: () => blobs, clock, log: logger }),
-    ...userCommands(accounts),
-    ...linkCommands(accounts, passwords),
-    ...userAdminCommands({ accounts, histories }),
+    ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
+    ...createUserCommandHandlers(accounts),
+    ...createPasswordLinkHandlers(accounts, passwords),
+    ...createUserAdminHandlers({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
-    ...workflowCommands(accounts, toolbox, deps.url),
-    'missing-tools': () => missingToolsOfUsers(accounts, core.log, toolbox),
-    ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
-    ...bundleCommands(() => neighbours.now.bundles),
+    ...createWorkflowHandlers(accounts, toolbox, deps.url),
+    'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
+    ...createJobCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
+    ...createBundleHandlers(() => neighbours.now.bundles),
     ...optionCommands(core.live),
     drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
     away: awayCommand({
@@ -82,10 +82,10 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
     overview: async () => deps.overview.report(),
     status: async () => {
       const report = status.report({ admin: true });
-      const backups = backupStatus(folder.path);
-      const text = [...statusText(report, toolbox.problems()), ...backupText(backups)];
+      const backups = readBackupStatus(folder.path);
+      const text = [...formatNodeStatus(report, toolbox.problems()), ...formatBackupStatus(backups)];
       const { isolationProblem = null } = jobs;
-      if (isolationProblem) text.push(notIsolatedText(isolationProblem));
+      if (isolationProblem) text.push(formatIsolationWarning(isolationProblem));
       return {
         ...report,
         ...backups,

@@ -6,57 +6,57 @@
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import { settleBlobFolder } from '../../protocol/blobs/shared-folder.js';
+import { prepareBlobFolder } from '../../protocol/blobs/shared-folder.js';
 import { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { viewRecordsIn } from '../../protocol/log/memory-bound.js';
-import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
+import { bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
+import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
 import { EvictedLogs } from '../../protocol/placement/eviction.js';
 import { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { PlacementRules } from '../../protocol/placement/rules.js';
-import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
+import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
-import { LiveOptions, NO_SOURCES } from '../../protocol/runtime/config/live-options.js';
+import { EMPTY_CONFIG_SOURCES, LiveOptions } from '../../protocol/runtime/config/live-options.js';
 import { type DataFolder, type FolderInfo, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { type OpenEventLoop, openEventLoop } from '../../protocol/runtime/event-loop.js';
-import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import { Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { createLogger, type Logger } from '../../protocol/runtime/logging/logger.js';
-import { type CreateHost, hostOnLibp2p } from '../../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
-import { Lineage } from '../../protocol/runtime/store/lineage.js';
+import { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
 import { upgradeFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
-import { levelStores, type Store, type Stores } from '../../protocol/runtime/store/store.js';
+import { levelStoreFactory, type Store, type StoreFactory } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { IdSource } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
-import { restrictsUsers } from '../accounts/admission/policy.js';
-import { auditEventOf } from '../accounts/audit-entries.js';
+import { hasAdmissionRestrictions } from '../accounts/admission/policy.js';
+import { allowsAnonymousUsers, listAnonymousAccounts } from '../accounts/anonymous-users.js';
+import { deriveAuditEvent } from '../accounts/audit-entries.js';
 import { AuditLog } from '../accounts/audit-log.js';
-import { openSealer } from '../accounts/auth/api-keys.js';
+import { loadSecretCipher } from '../accounts/auth/api-keys.js';
 import { KeyRing } from '../accounts/auth/key-ring.js';
-import type { Hasher } from '../accounts/auth/passwords.js';
+import type { PasswordHasher } from '../accounts/auth/passwords.js';
 import type { SessionIssuers } from '../accounts/auth/session.js';
 import { HeldLeases } from '../accounts/held-leases.js';
 import { InstitutionLease } from '../accounts/institution/institution-lease.js';
-import { Institutions } from '../accounts/institution/institutions.js';
-import { LogRights } from '../accounts/institution/log-rights.js';
+import { InstitutionLogs } from '../accounts/institution/institutions.js';
+import { LogBackedRightsStore } from '../accounts/institution/log-rights.js';
 import { LocalDirectory } from '../accounts/local-directory.js';
 import { LocalLeases } from '../accounts/local-leases.js';
-import { isOwnUser } from '../accounts/own-users.js';
-import { admitsVisitors, visitorsIn } from '../accounts/visitors.js';
+import { isOwnInstitutionUser } from '../accounts/own-users.js';
 import { HandlerPool, type HandlerPoolOptions } from '../jobs/handler/handler-pool.js';
-import type { Executor } from '../jobs/run-spec.js';
+import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { GuestLeases } from '../network/failover/guest-leases.js';
-import { Origins } from '../network/homes/origins.js';
-import { Unmerged } from '../network/homes/unmerged.js';
-import { CurrentNeighbours } from '../network/neighbours.js';
+import { FailoverAwareLeases } from '../network/failover/failover-leases.js';
+import { AccountOriginCache } from '../network/homes/origins.js';
+import { UnmergedEntryStore } from '../network/homes/unmerged.js';
+import { SwitchableNetworkClient } from '../network/network-client.js';
 import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { ReferenceDisk } from '../toolbox/data-tables/line-files.js';
@@ -71,8 +71,8 @@ export interface NodeRuntime {
   logger: Logger;
   /** The configuration sources that the options were loaded from. A reload reads them again. */
   sources?: ConfigSources;
-  createHost?: CreateHost;
-  stores?: Stores;
+  createHost?: P2pHostFactory;
+  stores?: StoreFactory;
   openBlobs?: typeof openBlobStore;
   /** Whether to load the bundled tools. If false, the node has only installed tools and those in `tools.folders`. */
   bundledTools?: boolean;
@@ -85,15 +85,15 @@ export interface NodeRuntime {
   /** Opens the event loop monitor. If absent, the event loop is not monitored. */
   eventLoop?: OpenEventLoop | undefined;
   /** Hashes and verifies passwords. */
-  hasher?: Hasher | undefined;
+  hasher?: PasswordHasher | undefined;
   /** Creates the executor that runs jobs. Defaults to a pool of handler processes. */
-  createExecutor?: (deps: { clock: Clock; log: Logger }, options: HandlerPoolOptions) => Executor & Part;
+  createExecutor?: (deps: { clock: Clock; log: Logger }, options: HandlerPoolOptions) => JobExecutor & LifecycleService;
 }
 
 const DEFAULT_RUNTIME = {
-  sources: NO_SOURCES,
-  createHost: hostOnLibp2p,
-  stores: levelStores,
+  sources: EMPTY_CONFIG_SOURCES,
+  createHost: createDefaultLibp2pHost,
+  stores: levelStoreFactory,
   openBlobs: openBlobStore,
   bundledTools: true,
   visualizations: true,
@@ -111,21 +111,21 @@ export interface NodeCore {
   info: FolderInfo;
   key: NodeKey;
   store: Store;
-  lineage: Lineage;
+  lineage: DataFolderLineage;
   tombstones: Tombstones;
   ids: IdSource;
   log: AccountLog;
   blobs: BlobStore;
   leases: HeldLeases;
   /** `leases`, plus the leases of accounts for which this node is a temporary home. */
-  guests: GuestLeases;
-  unmerged: Unmerged;
-  origins: Origins;
-  institutions: Institutions;
+  guests: FailoverAwareLeases;
+  unmerged: UnmergedEntryStore;
+  origins: AccountOriginCache;
+  institutions: InstitutionLogs;
   /** The placement rules that decide which nodes may hold each account's log and files, and run its jobs. */
   placement: PlacementPolicy;
   evicted: EvictedLogs;
-  neighbours: CurrentNeighbours;
+  neighbours: SwitchableNetworkClient;
   localDirectory: LocalDirectory;
   keyRing: KeyRing;
   accounts: Accounts;
@@ -207,7 +207,7 @@ export async function openNodeCore(
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
     const data = await openData(base, storage, { ...ownership, unclaimed });
     const isOwn = (account: string) =>
-      isOwnUser(account, {
+      isOwnInstitutionUser(account, {
         self: ownership.membership.record,
         isFromBeforeJoining: unclaimed.has(account),
         origin: data.origins.of(account),
@@ -233,14 +233,14 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
   const storeFolder = folder.file('store');
   // Checks that can reject the start run before the folder is changed.
   stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
-  const sealer = await openSealer(folder.file('sealing.key'), { random });
+  const sealer = await loadSecretCipher(folder.file('sealing.key'), { random });
   const sharedFolder = options['storage.sharedFolder'];
   const places = { dataFolder: folder.path, sharedFolder, peerId: key.peerId };
-  const blobFolder = await settleBlobFolder({ log: logger, random }, places);
+  const blobFolder = await prepareBlobFolder({ log: logger, random }, places);
   const opened = await stores.open(storeFolder);
   lifecycle.add('store', { stop: () => opened.close() });
   monitor?.watchStore(opened, storeFolder);
-  const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16)));
+  const lineage = lifecycle.add('lineage', await DataFolderLineage.open(opened, clock, randomHex(random, 16)));
   const { store } = lineage;
   const info = folder.countStart();
   return { store, lineage, info, sealer, storeFolder, sharedFolder, blobFolder };
@@ -254,7 +254,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
     'ids',
     new IdSource(
       // Id reservations advance with the clock even on an idle node, so they must not advance the lineage.
-      { clock: new CautiousClock(clock), random, store: lineage.uncounted, log: logger },
+      { clock: new JumpResistantClock(clock), random, store: lineage.uncounted, log: logger },
       { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
     ),
   );
@@ -276,12 +276,12 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   );
   const guests = lifecycle.add(
     'temporary home leases',
-    new GuestLeases({ store, held: leases, isErased: tombstones.has }),
+    new FailoverAwareLeases({ store, held: leases, isErased: tombstones.has }),
   );
   for await (const account of localDirectory.accounts()) unclaimed.add(account);
   // Anonymous accounts are not in the directory, and stay on this node when it joins a network.
-  for await (const account of visitorsIn(store)) unclaimed.add(account);
-  const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
+  for await (const account of listAnonymousAccounts(store)) unclaimed.add(account);
+  const neighbours = new SwitchableNetworkClient({ leases, directory: localDirectory });
   membership.useMembers((peer) => neighbours.now.admits(peer));
   return { membership, ids, tombstones, unclaimed, localDirectory, leases, guests, neighbours };
 }
@@ -294,9 +294,9 @@ async function openData(
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
-  const origins = new Origins({ leases, coordinator });
-  const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
-  const unmerged = new Unmerged({ store, leases });
+  const origins = new AccountOriginCache({ leases, coordinator });
+  const trust = createSegmentAuthenticator({ signer: key, coordinator, origin: (account) => origins.of(account) });
+  const unmerged = new UnmergedEntryStore({ store, leases });
   const lease = new InstitutionLease({ signer: key, clock, membership });
   const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
   const placement = new PlacementPolicy({
@@ -320,7 +320,7 @@ async function openData(
         isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
-      { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
+      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(options['storage.memoryBytes']) },
     ),
   );
   const blobs = lifecycle.add(
@@ -338,7 +338,7 @@ async function openData(
 
   const institutions = lifecycle.add(
     'institutions',
-    new Institutions({ self: key.peerId, store, log, lease, membership, originOf, logger }),
+    new InstitutionLogs({ self: key.peerId, store, log, lease, membership, originOf, logger }),
   );
   return { origins, unmerged, log, blobs, institutions, placement, evicted };
 }
@@ -369,9 +369,10 @@ function createAccounts(
     new AuditLog({ store: auditStore, clock, log: logger }, { eventsMax: options['audit.eventsMax'] }),
   );
   log.onApplied(({ entries, own }) => {
-    for (const event of own ? entries.map(auditEventOf) : []) if (event !== undefined) void audit.record(event);
+    for (const event of own ? entries.map(deriveAuditEvent) : []) if (event !== undefined) void audit.record(event);
   });
-  const allowsVisitors = () => (restrictsUsers(options) ? options.requireLogin === false : admitsVisitors(options));
+  const allowsVisitors = () =>
+    hasAdmissionRestrictions(options) ? options.requireLogin === false : allowsAnonymousUsers(options);
   const accounts = lifecycle.add(
     'accounts',
     new Accounts(
@@ -389,7 +390,7 @@ function createAccounts(
         hasher: runtime.hasher,
         visitors: {
           mayCome: () => membership.record === undefined && allowsVisitors(),
-          mayStay: () => !(options.requireLogin ?? restrictsUsers(options)),
+          mayStay: () => !(options.requireLogin ?? hasAdmissionRestrictions(options)),
           onCome: (account) => unclaimed.add(account),
           elsewhere: () => neighbours.now.accountCalls,
         },
@@ -399,7 +400,7 @@ function createAccounts(
         isOwnUser,
         hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),
         institutions,
-        rights: new LogRights({ self: key.peerId, store, institutions }),
+        rights: new LogBackedRightsStore({ self: key.peerId, store, institutions }),
         isErased: tombstones.has,
       },
       live.follow(() => ({

@@ -1,13 +1,13 @@
 /** Builds the services that store and maintain users' data. Called by services.ts. */
 
-import type { OnComing } from '../../protocol/blobs/blob.js';
-import { Scrub } from '../../protocol/blobs/scrub.js';
-import { Deletion } from '../../protocol/deletion/deletion.js';
-import { DAY_MS } from '../../protocol/deletion/verdict.js';
-import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
+import { BlobScrubber } from '../../protocol/blobs/scrub.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
+import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
+import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
-import { Changes } from '../data/bulk/changes.js';
+import { BulkChanges } from '../data/bulk/changes.js';
 import { Collections } from '../data/collections/collections.js';
 import type { LocalJobActivity } from '../data/datasets/activity.js';
 import { Checksums } from '../data/datasets/checksums.js';
@@ -15,22 +15,22 @@ import { Datasets } from '../data/datasets/datasets.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
 import type { LibraryHost } from '../data/libraries/library-finder.js';
-import { LibraryKeeper } from '../data/libraries/library-keeper.js';
-import type { Community } from '../data/sharing/access.js';
+import { LibraryMirror } from '../data/libraries/library-mirror.js';
+import type { NodeAccessPolicy } from '../data/sharing/access.js';
 import { Uploads } from '../data/uploads/uploads.js';
-import { lookInThread } from '../formats/datatypes/look-thread.js';
-import type { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
+import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
+import type { OrphanedJobCanceller } from '../jobs/dispatch/unwanted.js';
 import type { JobManager } from '../jobs/manager.js';
-import { NodeJudges } from '../network/deletion/node-judges.js';
+import { NodeBlobDeletionPolicy } from '../network/deletion/deletion-policy.js';
 import type { Ledger } from '../network/replication/ledger.js';
 import type { NodeCore } from './core.js';
 import type { ToolServices } from './tool-services.js';
 
-export type BringBlob = (
+export type FetchAccountBlob = (
   account: string,
   blob: string,
   signal: AbortSignal,
-  onComing?: OnComing,
+  onComing?: IncomingBlobCallback,
   size?: number,
 ) => Promise<void>;
 
@@ -41,17 +41,17 @@ interface MaintenanceDeps {
 }
 
 /** Builds the services that delete unneeded blobs and repair damaged ones. */
-export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaused }: MaintenanceDeps) {
+export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaused }: MaintenanceDeps) {
   const { options, live, lifecycle, store, log, blobs, neighbours, guests: leases } = core;
   const { clock, logger } = core.runtime;
   const grace = live.follow(() => ({ graceMs: options['storage.graceDays'] * DAY_MS }));
-  const judges = new NodeJudges(
+  const judges = new NodeBlobDeletionPolicy(
     {
       log,
       leases,
       ledger,
       jobs,
-      clock: new CautiousClock(clock),
+      clock: new JumpResistantClock(clock),
       isLocalOnly: (account) => core.placement.isLocalHere(account),
       others: (...args) => neighbours.now.mayDelete(...args),
     },
@@ -59,11 +59,11 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
   );
   const deletion = lifecycle.add(
     'deletion',
-    new Deletion({ blobs, judges, clock, log: logger, isPaused: isDeletionPaused }, grace),
+    new BlobGarbageCollector({ blobs, judges, clock, log: logger, isPaused: isDeletionPaused }, grace),
   );
   const scrub = lifecycle.add(
     'scrub',
-    new Scrub(
+    new BlobScrubber(
       {
         blobs,
         store,
@@ -81,11 +81,11 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
 }
 
 /** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */
-export function createSharing(core: NodeCore) {
+export function createSharingDeps(core: NodeCore) {
   const { options, live, ids, log, accounts, neighbours } = core;
   const { clock } = core.runtime;
   const community = live.follow(
-    (): Community => ({
+    (): NodeAccessPolicy => ({
       rolesOf: (account, owner) => accounts.roles.of(account, owner),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],
@@ -124,24 +124,28 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
     isUpgraded: () => neighbours.now.isUpgraded(),
     linkedLogs: async (libraries, maxAgeMs) => neighbours.now.libraryLinks?.of(libraries, maxAgeMs) ?? [],
     async refresh(logs, maxAgeMs) {
-      const limit = new Limit(CONCURRENT_LOG_FETCHES_MAX);
+      const limit = new Semaphore(CONCURRENT_LOG_FETCHES_MAX);
       await Promise.all(logs.map((id) => limit.run(() => refresh(id, maxAgeMs))));
     },
   };
 }
 
-export function createLibraryKeeper(core: NodeCore, libraryHost: LibraryHost, isPaused: () => boolean): LibraryKeeper {
+export function createLibraryMaintenance(
+  core: NodeCore,
+  libraryHost: LibraryHost,
+  isPaused: () => boolean,
+): LibraryMirror {
   const { log, neighbours } = core;
   const { clock, logger } = core.runtime;
-  return new LibraryKeeper({ log, libraryHost, isStandalone: () => neighbours.isAlone, isPaused, clock, logger });
+  return new LibraryMirror({ log, libraryHost, isStandalone: () => neighbours.isAlone, isPaused, clock, logger });
 }
 
 interface HistoryServicesDeps {
-  sharing: ReturnType<typeof createSharing>;
+  sharing: ReturnType<typeof createSharingDeps>;
   datatypes: ToolServices['datatypes'];
   activity: LocalJobActivity;
-  unwanted: UnwantedJobs;
-  bringBlob: BringBlob;
+  unwanted: OrphanedJobCanceller;
+  bringBlob: FetchAccountBlob;
 }
 
 /** Builds the services for histories, datasets, collections and uploads. */
@@ -150,7 +154,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
   const { clock, random, logger } = core.runtime;
   const { sharing, datatypes, activity, unwanted, bringBlob } = deps;
   const whenHere = (account: string) => neighbours.homes.whenHere(account);
-  const changes = lifecycle.add('large changes', new Changes({ log, store, leases, whenHere, ids, clock, logger }));
+  const changes = lifecycle.add('large changes', new BulkChanges({ log, store, leases, whenHere, ids, clock, logger }));
   const histories = new Histories({ ...sharing, activity, changes });
   const datasets = new Datasets({
     log,
@@ -161,7 +165,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     unwanted,
     blobs,
     links: new LinkedFiles(live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] }))),
-    datatypes: lookInThread({ datatypes, clock }),
+    datatypes: createThreadedInspector({ datatypes, clock }),
     bringBlob,
   });
   const collections = new Collections({ log, changes, ids, clock, activity, unwanted });
@@ -171,7 +175,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     new Uploads(
       {
         clock,
-        expiryClock: new CautiousClock(clock),
+        expiryClock: new JumpResistantClock(clock),
         random,
         log: logger,
         carrying: {

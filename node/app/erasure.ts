@@ -4,31 +4,31 @@
  */
 import { erasureErrors } from '../../protocol/calls/erasure.js';
 import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
-import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
-import { addressInLog } from '../../protocol/erasure/log-rows.js';
-import { deleteRows, rowsOf } from '../../protocol/runtime/store/delete-rows.js';
-import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
-import { actOnUser } from '../accounts/administration/user-actions.js';
-import { NAME_NAMESPACES } from '../accounts/local-directory.js';
-import { userEraseCommand } from '../commands/user-erase.js';
+import { AccountEraser, type ErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
+import { readEmailFromLog } from '../../protocol/erasure/log-rows.js';
+import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
+import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { runUserAction } from '../accounts/administration/user-actions.js';
+import { LOGIN_NAME_NAMESPACES } from '../accounts/local-directory.js';
+import { createUserEraseHandler } from '../commands/user-erase.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { localAuthority } from '../network/erasure/authority.js';
+import { createLocalErasureAuthority } from '../network/erasure/authority.js';
 import { removeFromShares } from '../network/erasure/shares.js';
 import type { NodeCore } from './core.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
 /** How long one erasure attempt waits for the account's uploads, jobs and bulk changes to stop. */
 const WORK_WAIT_MS = 30_000;
 
-export type NodeErasure = ReturnType<typeof createErasure>;
+export type NodeErasureServices = ReturnType<typeof createErasureServices>;
 
-export function createErasure(core: NodeCore, domain: Domain, isPaused: () => boolean) {
+export function createErasureServices(core: NodeCore, domain: DomainServices, isPaused: () => boolean) {
   const { store, log, blobs, tombstones, accounts, neighbours, membership, lifecycle } = core;
   const { clock, logger } = core.runtime;
   const files = new ErasedFiles({ store, log: () => log });
-  const untouched = () => untouchedCopiesOf(core.folder);
+  const untouched = () => getUnerasedBackupInfo(core.folder);
   const self = () => ({ peerId: core.key.peerId, name: 'this node', untouched: untouched() });
-  const local = localAuthority({ tombstones, files, self, clock });
+  const local = createLocalErasureAuthority({ tombstones, files, self, clock });
   const authorityFor = (account: string) => {
     const known = tombstones.get(account);
     const isLocal = known === undefined ? membership.record === undefined : known.token === undefined;
@@ -36,8 +36,8 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
     if (authority === undefined) throw erasureErrors('no-coordinator', { reason: 'this node is still connecting' });
     return authority;
   };
-  const holder: ErasureHolder = {
-    personalKeys: NAME_NAMESPACES,
+  const holder: ErasureHooks = {
+    personalKeys: LOGIN_NAME_NAMESPACES,
     forget: (account, signal) => eraseLocalState(core, domain, files, account, signal),
     unsharedFiles: async (account, ...rest) =>
       isPaused() ? null : authorityFor(account).unsharedFiles(account, ...rest),
@@ -47,7 +47,7 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
   };
   const eraser = lifecycle.add(
     'eraser',
-    new Eraser({
+    new AccountEraser({
       tombstones,
       files,
       store,
@@ -59,7 +59,7 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
       logger,
     }),
   );
-  const command = userEraseCommand({
+  const command = createUserEraseHandler({
     accounts,
     log,
     tombstones,
@@ -68,7 +68,7 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
     clock,
     isInDirectory: async (account) => (await neighbours.directory.byId(account)) !== undefined,
     libraryHost: domain.libraryHost,
-    setDisabled: (account, disabled) => actOnUser({ accounts }, account, { type: 'disable', disabled }),
+    setDisabled: (account, disabled) => runUserAction({ accounts }, account, { type: 'disable', disabled }),
     refresh: (account) => neighbours.now.otherHomes.refresh(account, 0),
   });
   return { eraser, files, untouched, isPaused, command };
@@ -76,7 +76,7 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
 
 async function eraseLocalState(
   core: NodeCore,
-  domain: Domain,
+  domain: DomainServices,
   files: ErasedFiles,
   account: string,
   signal: AbortSignal,
@@ -88,16 +88,16 @@ async function eraseLocalState(
   await accounts.administration.erase(account);
   domain.scheduler.release(account);
   await within(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
-    await orAborted(domain.uploads.erase(account), limit);
+    await raceWithAbortSignal(domain.uploads.erase(account), limit);
     await domain.jobs.erase(account, (outputs) => files.add(account, outputs), limit);
     // Another user's import may still be writing references to the erased account's files.
-    await orAborted(domain.changes.whenAllWritten(), limit);
+    await raceWithAbortSignal(domain.changes.whenAllWritten(), limit);
   });
   await domain.landings.erase(account);
-  const address = await addressInLog(store, account);
+  const address = await readEmailFromLog(store, account);
   if (address) await domain.mail.erase(address);
-  await deleteRows(store, NODE_NAMESPACE.changes, rowsOf(account));
-  await deleteRows(store, NODE_NAMESPACE.unmerged, rowsOf(account));
+  await deleteRows(store, NODE_NAMESPACE.changes, keyRangeForId(account));
+  await deleteRows(store, NODE_NAMESPACE.unmerged, keyRangeForId(account));
   await deleteRows(store, NODE_NAMESPACE.jobNotices, {}, (_notice, owner) => owner === account);
   await removeFromShares({ log, leases: core.leases }, account);
   for await (const page of files.pages(account)) await domain.judges.release(page);

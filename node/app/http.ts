@@ -4,36 +4,36 @@
  */
 
 import type { ControlHandler } from '../../protocol/runtime/control.js';
-import { userSummaries } from '../accounts/user-summary.js';
-import { RequestEffects } from '../api/http/effects.js';
-import { type OnRequest, requestsUnderWay } from '../api/http/requests-under-way.js';
+import { listUserSummaries } from '../accounts/user-summary.js';
+import { type OnRequest, trackActiveRequests } from '../api/http/active-requests.js';
+import { RequestEffectTracker } from '../api/http/effects.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
-import { enterRoutes } from '../api/site/enter.js';
+import { ticketSignInRoutes } from '../api/site/enter.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
-import { placementRoutes, refuseOutsideProxies } from '../api/site/placement.js';
+import { placementRoutes, rejectForbiddenProxies } from '../api/site/placement.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
-import { missingToolsOfUsers } from '../commands/workflows.js';
-import { createAddressCheck } from '../network/address-check.js';
-import type { SecondHolder } from '../network/replication/second-holder.js';
-import type { NodeStatus } from '../status/node-status.js';
-import type { Overview } from '../status/overview.js';
-import type { UserCopies } from '../status/user-copies.js';
-import { createWeb } from '../web/web.js';
+import { listMissingWorkflowTools } from '../commands/workflows.js';
+import { createNetworkUrlCheck } from '../network/address-check.js';
+import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
+import type { NodeStatusReporter } from '../status/node-status.js';
+import type { AdminOverview } from '../status/overview.js';
+import type { DataLocationDescriber } from '../status/user-copies.js';
+import { createWebFrontend } from '../web/web.js';
 import type { NodeCore } from './core.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
-export interface DoorsDeps {
+export interface NodeHttpServerDeps {
   core: NodeCore;
-  domain: Domain;
+  domain: DomainServices;
   /** The node's name and PeerId. The name changes when the node joins a network. */
   identity: { name: string; peerId: string };
-  status: NodeStatus;
-  overview: Overview;
-  userCopies?: UserCopies;
+  status: NodeStatusReporter;
+  overview: AdminOverview;
+  userCopies?: DataLocationDescriber;
   canStop: ControlHandler;
-  secondHolder?: SecondHolder;
+  secondHolder?: WriteConfirmationWaiter;
   siteUrl: () => string;
   /** Resolves when the node has started. Incoming requests wait until then. */
   opening: Promise<void>;
@@ -43,7 +43,7 @@ export interface DoorsDeps {
 }
 
 /** Creates the HTTP server, which the caller must start and stop. The web adapter is added to the core's lifecycle. */
-export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
+export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<ApiServer> {
   const { core, domain, identity, siteUrl, userCopies } = deps;
   const { options, accounts, blobs, log, key: signer, lifecycle } = core;
   const { clock, random, logger } = core.runtime;
@@ -51,7 +51,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
   const networkUrl = () => core.neighbours.now.networkUrl;
   const web = lifecycle.add(
     'web',
-    createWeb({
+    createWebFrontend({
       clock,
       log: logger,
       identity,
@@ -61,7 +61,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       welcome: ({ caller }) => userCopies?.welcome(caller.view),
     }),
   );
-  const effects = new RequestEffects(() => networkUrl() !== undefined);
+  const effects = new RequestEffectTracker(() => networkUrl() !== undefined);
   log.onApplied(({ own }) => own && effects.note());
   core.neighbours.directory.beforeChange(() => effects.note());
   return createApiServer(
@@ -72,7 +72,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       monitor: core.monitor,
       secondHolder: deps.secondHolder,
       networkUrl,
-      isNetworkUrlDown: createAddressCheck({
+      isNetworkUrlDown: createNetworkUrlCheck({
         facts: () => core.neighbours.now.facts(),
         fetch: core.runtime.fetch ?? fetch,
         clock,
@@ -88,21 +88,21 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       },
       whenHere: (account) => homes.whenHere(account),
       routes: [
-        enterRoutes({ tickets, homes }),
+        ticketSignInRoutes({ tickets, homes }),
         reachabilityRoutes({ signer }),
         nodeStatusRoutes({ status: deps.status }),
         nodeAdminRoutes({
           overview: deps.overview,
           canStop: (signal) => deps.canStop({}, () => {}, signal),
-          users: () => userSummaries(accounts),
-          missingTools: () => missingToolsOfUsers(accounts, core.log, domain.toolbox),
+          users: () => listUserSummaries(accounts),
+          missingTools: () => listMissingWorkflowTools(accounts, core.log, domain.toolbox),
           setOption: deps.setOption,
           clock,
         }),
         preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
         placementRoutes(domain.userPlacement),
-        refuseOutsideProxies(core.placement),
-        requestsUnderWay(deps.onRequest),
+        rejectForbiddenProxies(core.placement),
+        trackActiveRequests(deps.onRequest),
       ],
     },
   );

@@ -1,17 +1,17 @@
 /** Derives from a node's options which paths its jobs may read and write. Called by job-services.ts. */
 import { tmpdir } from 'node:os';
 import { basename, isAbsolute, join } from 'node:path';
-import { outsideSocketFolder } from '../../protocol/runtime/control.js';
+import { prepareFallbackSocketFolder } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
 import { privateSystemPaths } from '../jobs/isolation/machine-paths.js';
-import { jobPath } from '../toolbox/requirements/job-path.js';
+import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
 import type { NodeCore } from './core.js';
 
-export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobIsolationOptions {
+export function getJobIsolationOptions({ options, folder, runtime }: NodeCore): JobIsolationOptions {
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed);
-  const programFolders = jobPath().split(':').filter(isAbsolute);
+  const programFolders = getJobSearchPath().split(':').filter(isAbsolute);
   // Jobs can read most paths anyway. These paths are listed because they may be inside a hidden or writable folder.
   const read = [
     packageRoot(),
@@ -30,7 +30,7 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
   ];
   const hidden = [
     options['storage.sharedFolder'],
-    outsideSocketFolder(folder.path),
+    prepareFallbackSocketFolder(folder.path),
     runtime.sources.file,
     // Job routing files may contain passwords for some tools.
     options['jobs.conf'],

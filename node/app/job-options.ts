@@ -1,9 +1,9 @@
 /** Derives job limits and routing rules from a node's options. Part of the composition root (services.ts). */
 import { totalmem } from 'node:os';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { JobManagerOptions, JobRules } from '../jobs/manager.js';
+import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
 import { loadRouting } from '../jobs/routing/load.js';
-import { problemText } from '../jobs/routing/problems.js';
+import { formatRoutingProblem } from '../jobs/routing/problems.js';
 import type { NodeOptions } from '../options.js';
 
 const PROBLEMS_LOGGED_MAX = 20;
@@ -15,7 +15,7 @@ export const JOB_OPTIONS = [
   ...['uploads.sizeMaxBytes', 'uploads.privateHosts', 'uploads.fileSources', 'storage.minFreeBytes'],
 ] as (keyof NodeOptions)[];
 
-export function jobLimitsOf(options: NodeOptions) {
+export function getJobLimits(options: NodeOptions) {
   const minutes = options['jobs.walltimeMinutes'];
   return {
     queueMax: options['jobs.queueMax'],
@@ -34,8 +34,8 @@ export function jobLimitsOf(options: NodeOptions) {
 }
 
 /** Loads the job routing rules from their files. Throws if a file is entirely unusable. */
-export async function jobRulesOf(options: NodeOptions): Promise<JobRules> {
-  const { coresPerJob: cores, walltimeMs } = jobLimitsOf(options);
+export async function loadJobRules(options: NodeOptions): Promise<ReloadableJobSettings> {
+  const { coresPerJob: cores, walltimeMs } = getJobLimits(options);
   const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
   return {
     routing: await loadRouting(files, { cores, memoryMb: options['jobs.memoryMb'], walltimeMs }),
@@ -43,10 +43,10 @@ export async function jobRulesOf(options: NodeOptions): Promise<JobRules> {
   };
 }
 
-export function logProblems(log: Logger, { routing }: JobRules): void {
+export function logRoutingProblems(log: Logger, { routing }: ReloadableJobSettings): void {
   for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
     log.warn(
-      { problem: problemText(problem) },
+      { problem: formatRoutingProblem(problem) },
       'cannot apply a job routing rule: run `galaxy-node config validate` for details',
     );
   }

@@ -1,24 +1,24 @@
 /** Builds the services that run jobs and workflows. Called by services.ts. */
 
-import { derivedId } from '../../protocol/wire/ids.js';
+import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { LocalJobActivity } from '../data/datasets/activity.js';
-import { lookInThread } from '../formats/datatypes/look-thread.js';
-import { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
+import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
+import { OrphanedJobCanceller } from '../jobs/dispatch/unwanted.js';
 import { HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
 import { ContainerConnector } from '../jobs/interactive/connector.js';
 import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_DEFAULTS, JobManager } from '../jobs/manager.js';
-import type { JobNotices } from '../jobs/notices.js';
+import type { JobEmailNotifier } from '../jobs/notices.js';
 import { ThreadIsolate } from '../toolbox/user-tool/isolate.js';
-import { WorkflowNeeds } from '../workflows/invocations/needs.js';
-import { Scheduler } from '../workflows/invocations/scheduler.js';
-import { StepRun } from '../workflows/invocations/step-run.js';
-import { definitionOf } from '../workflows/versions.js';
+import { WorkflowRequirements } from '../workflows/invocations/requirements.js';
+import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
+import { StepRunner } from '../workflows/invocations/step-run.js';
+import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
-import type { BringBlob } from './data-services.js';
-import { isolationOptionsOf } from './isolation-options.js';
-import { jobLimitsOf, jobRulesOf, logProblems } from './job-options.js';
+import type { FetchAccountBlob } from './data-services.js';
+import { getJobIsolationOptions } from './isolation-options.js';
+import { getJobLimits, loadJobRules, logRoutingProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
 
 export async function createJobManager(core: NodeCore, tools: ToolServices): Promise<JobManager> {
@@ -43,11 +43,11 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
     'job isolation',
     new JobIsolation(
       { executor: pool, coordinator: () => membership.record?.coordinator, clock, log: logger },
-      live.follow(() => isolationOptionsOf(core)),
+      live.follow(() => getJobIsolationOptions(core)),
     ),
   );
-  const rules = await jobRulesOf(options);
-  logProblems(logger, rules);
+  const rules = await loadJobRules(options);
+  logRoutingProblems(logger, rules);
   return lifecycle.add(
     'jobs',
     new JobManager(
@@ -61,7 +61,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         programs,
         capabilities: tools.capabilities,
         isolation,
-        datatypes: lookInThread({ datatypes: tools.datatypes, clock }),
+        datatypes: createThreadedInspector({ datatypes: tools.datatypes, clock }),
         dataManagers,
         executor: pool,
         ...rules,
@@ -77,13 +77,13 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         clock,
         logger,
         ids,
-        derivedId,
+        derivedId: deriveEntityId,
       },
       live.follow(() => ({
         ...JOB_DEFAULTS,
         dataFolder: folder.path,
         peerId: key.peerId,
-        ...jobLimitsOf(options),
+        ...getJobLimits(options),
         startsClosed: true,
       })),
     ),
@@ -92,9 +92,9 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
 
 interface JobServicesDeps {
   jobs: JobManager;
-  bringBlob: BringBlob;
+  bringBlob: FetchAccountBlob;
   /** Returns the job notice service, which is built later because it must start after the mail service. */
-  notices(): JobNotices;
+  notices(): JobEmailNotifier;
 }
 
 /** Builds the services that submit, watch or cancel jobs through the job manager. */
@@ -113,16 +113,16 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
         }),
       )
     : undefined;
-  const needs = new WorkflowNeeds({
+  const needs = new WorkflowRequirements({
     toolbox,
     tables,
     blobs,
     capabilities,
     log,
     ids: core.ids,
-    definition: definitionOf,
+    definition: loadWorkflowDefinition,
   });
-  const steps = new StepRun({
+  const steps = new StepRunner({
     isUpgraded: () => core.neighbours.now.isUpgraded(),
     needs,
     capabilities,
@@ -138,10 +138,20 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   });
   const scheduler = lifecycle.add(
     'workflow scheduler',
-    new Scheduler({ log, leases, jobs, steps, needs, capabilities, definition: definitionOf, clock, logger }),
+    new InvocationScheduler({
+      log,
+      leases,
+      jobs,
+      steps,
+      needs,
+      capabilities,
+      definition: loadWorkflowDefinition,
+      clock,
+      logger,
+    }),
   );
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
-  const unwanted = lifecycle.add('unwanted jobs', new UnwantedJobs({ log, leases, jobs, logger }));
+  const unwanted = lifecycle.add('unwanted jobs', new OrphanedJobCanceller({ log, leases, jobs, logger }));
   // History polls compare activity times with log entry times, which may be ahead of the wall clock.
   const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() }, times: log.times }, key.peerId);
   return { interactive, scheduler, unwanted, activity, workflowNeeds: needs };

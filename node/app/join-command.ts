@@ -1,5 +1,5 @@
 /** Implements `galaxy-node join` for a stopped node, and for a running node, which connects immediately. */
-import type { ControlHandler, Progress } from '../../protocol/runtime/control.js';
+import type { ControlHandler, ControlProgressCallback } from '../../protocol/runtime/control.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
 import type { JoinResult } from '../peers/join.js';
@@ -14,10 +14,10 @@ const JOIN_STEPS = 5;
  * Joins the network and stores its record, without starting the network services.
  * @throws the errors of `joinNetwork`
  */
-export async function join(
+export async function joinAndSaveRecord(
   { key, store, options, runtime, neighbours }: NodeCore,
   line: string,
-  onProgress: Progress,
+  onProgress: ControlProgressCallback,
   signal?: AbortSignal,
 ): Promise<JoinResult> {
   const { joinNetwork } = await import('../peers/join.js');
@@ -42,19 +42,24 @@ export function joinCommand(deps: {
   const { core, takePart } = deps;
   const { neighbours } = core;
   return async (args, progress, signal) => {
-    const result = await join(core, String(args.line), (at) => progress({ ...at, steps: JOIN_STEPS }), signal);
+    const result = await joinAndSaveRecord(
+      core,
+      String(args.line),
+      (at) => progress({ ...at, steps: JOIN_STEPS }),
+      signal,
+    );
     progress({ step: JOIN_STEPS - 1, steps: JOIN_STEPS, doing: 'starting network services' });
     const record = await readNetworkRecord(core.store);
     if (neighbours.isAlone && record !== undefined) await takePart(record);
     progress({ step: JOIN_STEPS, steps: JOIN_STEPS, doing: 'registering; the coordinator is checking the public URL' });
-    const { inWords, joinErrors } = await import('../peers/join.js');
+    const { describeReachability, joinErrors } = await import('../peers/join.js');
     const urlCheck = await within(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
       neighbours.now.whenRegistered(limit).catch((cause: unknown) => {
         if (!limit.aborted || signal.aborted) throw cause;
         throw joinErrors('not-registered', { network: result.network }, { cause });
       }),
     );
-    const reachable = urlCheck ? { ...result.reachable, web: inWords(urlCheck) } : result.reachable;
+    const reachable = urlCheck ? { ...result.reachable, web: describeReachability(urlCheck) } : result.reachable;
     return { ...result, reachable, running: true };
   };
 }

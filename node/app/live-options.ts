@@ -4,16 +4,16 @@
  */
 
 import { checkAdmissionOptions } from '../accounts/admission/policy.js';
-import { carrierOf } from '../accounts/mail/from-options.js';
+import { createMailTransport } from '../accounts/mail/from-options.js';
 import type { Mail } from '../accounts/mail/mail.js';
 import type { OpenId } from '../accounts/openid/openid.js';
-import { refuseOwnData } from '../data/file-sources/source-folder.js';
+import { rejectDataFolderOverlap } from '../data/file-sources/source-folder.js';
 import type { Tours } from '../data/tours/tours.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { NodeCore } from './core.js';
-import { JOB_OPTIONS, jobRulesOf, logProblems } from './job-options.js';
+import { JOB_OPTIONS, loadJobRules, logRoutingProblems } from './job-options.js';
 
 const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter((name) => name.startsWith('mail.'));
 
@@ -25,22 +25,25 @@ interface ReconfigurableServices {
   tours: Pick<Tours, 'load'>;
 }
 
-export function keepDomainLive({ live, folder, runtime, audit }: NodeCore, parts: ReconfigurableServices): void {
+export function registerOptionChangeHandlers(
+  { live, folder, runtime, audit }: NodeCore,
+  parts: ReconfigurableServices,
+): void {
   live.prepare(JOB_OPTIONS, async (next) => {
-    const rules = await jobRulesOf(next);
+    const rules = await loadJobRules(next);
     return () => {
-      logProblems(runtime.logger, rules);
+      logRoutingProblems(runtime.logger, rules);
       parts.jobs.reconfigure(rules);
     };
   });
   live.prepare(['uploads.fileSources'], async (next) => {
     for (const own of [folder.path, next['storage.sharedFolder']]) {
-      if (own !== null) await refuseOwnData(next['uploads.fileSources'], own);
+      if (own !== null) await rejectDataFolderOverlap(next['uploads.fileSources'], own);
     }
     return () => {};
   });
   live.prepare(MAIL_OPTIONS, async (next) => {
-    const carrier = await carrierOf(next);
+    const carrier = await createMailTransport(next);
     return () => parts.mail.use(carrier);
   });
   live.prepare(['openid.providers'], async (next) => () => parts.openId.use(next['openid.providers']));

@@ -1,51 +1,51 @@
 /** Takes over or releases an account's replication, revoked keys, jobs and workflows when its home node changes. */
 
 import type { AccountView } from '../../protocol/account/records.js';
-import type { Command } from '../../protocol/calls/register.js';
+import type { CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { lastExecutor } from '../jobs/handover/across-homes.js';
-import type { Elsewhere, RunsElsewhere } from '../jobs/handover/remote-runs.js';
-import type { Reporter } from '../network/fit/reporter.js';
-import type { HomeFollower } from '../network/homes/homes.js';
-import { Prefetch } from '../network/homes/prefetch.js';
-import type { Waiting } from '../network/homes/waiting.js';
-import type { WaitingIds } from '../network/homes/waiting-ids.js';
-import { sparedPeers } from '../network/replication/blob-finder.js';
+import { lastExecutor } from '../jobs/handover/job-handover.js';
+import type { RemoteJobMonitor, RemoteRunsByJob } from '../jobs/handover/remote-runs.js';
+import type { CapabilityReporter } from '../network/fit/reporter.js';
+import type { HomeChangeListener } from '../network/homes/homes.js';
+import { RecentFilePrefetcher } from '../network/homes/prefetch.js';
+import type { StrandedChangesTracker } from '../network/homes/stranded-changes.js';
+import type { MissingItemExplainer } from '../network/homes/waiting-ids.js';
+import { listNonServingPeers } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
-import type { HolderWatch } from '../network/replication/holder-watch.js';
-import type { Replication } from '../network/replication/replication.js';
-import type { Network } from '../peers/network.js';
+import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
-export interface AdoptionDeps {
+export interface AccountAdoptionDeps {
   core: NodeCore;
-  domain: Pick<Domain, 'jobs' | 'scheduler'>;
-  network: Pick<Network, 'directory' | 'peers'>;
-  replication: Pick<Replication, 'adopt'>;
+  domain: Pick<DomainServices, 'jobs' | 'scheduler'>;
+  network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
+  replication: Pick<DurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
-  holders: Pick<HolderWatch, 'isLost'>;
-  waiting: Pick<Waiting, 'look'>;
-  waitingIds?: Pick<WaitingIds, 'arrives' | 'left'>;
-  elsewhere: Pick<Elsewhere, 'look'>;
-  reporter?: () => Pick<Reporter, 'adopted' | 'released'>;
+  holders: Pick<HolderAbsenceMonitor, 'isLost'>;
+  waiting: Pick<StrandedChangesTracker, 'look'>;
+  waitingIds?: Pick<MissingItemExplainer, 'arrives' | 'left'>;
+  elsewhere: Pick<RemoteJobMonitor, 'look'>;
+  reporter?: () => Pick<CapabilityReporter, 'adopted' | 'released'>;
 }
 
-export class Adoption implements HomeFollower {
+export class AccountAdoption implements HomeChangeListener {
   /** Accounts that are being adopted from a lost home node. */
   private readonly inherited = new Set<string>();
 
-  constructor(private readonly deps: AdoptionDeps) {}
+  constructor(private readonly deps: AccountAdoptionDeps) {}
 
   /** Records where an adopted account comes from. Called before each coordinator command is executed. */
-  note(command: Command): void {
+  note(command: CoordinatorAccountCommand): void {
     if (command.what === 'adopt') this.deps.waitingIds?.arrives(command.account, command.from);
     if (command.what === 'adopt' && this.deps.holders.isLost(command.from)) this.inherited.add(command.account);
     else this.inherited.delete(command.account);
   }
 
   /** Adds an adopted account's blobs to the ledger, making this node responsible for their replication. */
-  async answerFor(account: string, blobs: Parameters<Replication['adopt']>[0]): Promise<void> {
+  async answerFor(account: string, blobs: Parameters<DurabilityTracker['adopt']>[0]): Promise<void> {
     const { replication, blobReplicator } = this.deps;
     const isHomeLost = this.inherited.delete(account);
     // The former home has already placed copies, so query the holders before sending any blob again.
@@ -88,7 +88,7 @@ export class Adoption implements HomeFollower {
    * jobs/handover/remote-runs.ts polls or waits for that node. Jobs that an unreachable temporary home never started
    * are omitted, so they start on this node.
    */
-  private findRemoteRuns(view: AccountView): RunsElsewhere {
+  private findRemoteRuns(view: AccountView): RemoteRunsByJob {
     const { peers } = this.deps.network;
     const running = new Map<string, { peer: string; boot: number | undefined; isSilent: boolean }>();
     for (const { id, attempts, standIn } of view.openJobs()) {
@@ -102,17 +102,17 @@ export class Adoption implements HomeFollower {
   }
 }
 
-export function createPrefetch(
+export function createBlobPrefetcher(
   { log, blobs, tombstones, live, options, runtime }: NodeCore,
-  { network, blobReplicator }: { network: Network; blobReplicator: BlobReplicator },
-): Prefetch {
-  return new Prefetch(
+  { network, blobReplicator }: { network: NodePeerNetwork; blobReplicator: BlobReplicator },
+): RecentFilePrefetcher {
+  return new RecentFilePrefetcher(
     {
       log,
       blobs,
       tombstones,
       fetch: ({ blob, size }, signal) =>
-        network.lanes.fetch(blob, signal, undefined, sparedPeers(network.peers), [], size),
+        network.lanes.fetch(blob, signal, undefined, listNonServingPeers(network.peers), [], size),
       allowance: blobReplicator.allowance,
       isPaused: () => blobReplicator.isPaused(),
       clock: runtime.clock,

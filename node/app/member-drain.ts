@@ -1,38 +1,43 @@
 /** Builds a member node's drain from the services whose work the drain hands over. */
-import { createLeaving, type Leaving } from '../network/drain/leaving.js';
-import { filesThatStay } from '../network/drain/staying.js';
-import type { Homes } from '../network/homes/homes.js';
+
+import { summarizeLinkedFiles } from '../network/drain/linked-files.js';
+import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
+import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
-import type { HolderWatch } from '../network/replication/holder-watch.js';
+import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { HandoverClient } from '../peers/handover-client.js';
-import type { Network } from '../peers/network.js';
-import type { MemberBundles } from './member-bundles.js';
-import type { JoinedDetours } from './member-failover.js';
-import type { Fit } from './member-fit.js';
-import type { JoinedDeps } from './member-peers.js';
-import type { MemberPlacement } from './member-placement.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import type { MemberBundleServices } from './member-bundles.js';
+import type { FailoverServices } from './member-failover.js';
+import type { ToolMatchingServices } from './member-fit.js';
+import type { MemberServicesDeps } from './member-peers.js';
+import type { MemberPlacementServices } from './member-placement.js';
 
 interface DrainedServices {
-  network: Network;
-  homes: Homes;
-  detour: JoinedDetours;
-  holders: HolderWatch;
+  network: NodePeerNetwork;
+  homes: AccountHomeManager;
+  detour: FailoverServices;
+  holders: HolderAbsenceMonitor;
   blobReplicator: BlobReplicator;
-  bundles: MemberBundles;
-  fit: Fit;
-  placement: MemberPlacement;
+  bundles: MemberBundleServices;
+  fit: ToolMatchingServices;
+  placement: MemberPlacementServices;
   isPaused(): boolean;
   setPaused(paused: boolean): void;
 }
 
-export function createMemberDrain(deps: JoinedDeps, parts: DrainedServices, handover: HandoverClient): Leaving {
+export function createMemberDrain(
+  deps: MemberServicesDeps,
+  parts: DrainedServices,
+  handover: HandoverClient,
+): DrainProcedure {
   const { core, ledger, record } = deps;
   const { jobs, uploads } = deps.domain;
   const { options, live, log, blobs, leases } = core;
   const { clock, logger } = core.runtime;
   const { directory, lanes } = parts.network;
   const { blobRules } = parts.placement;
-  return createLeaving(
+  return createDrainProcedure(
     {
       bundles: parts.bundles.leaving,
       references: deps.domain.capabilities.references,
@@ -63,7 +68,7 @@ export function createMemberDrain(deps: JoinedDeps, parts: DrainedServices, hand
       },
       unserved: parts.fit.unserved,
       blobRules,
-      staying: (signal) => filesThatStay(log, core.key.peerId, signal),
+      staying: (signal) => summarizeLinkedFiles(log, core.key.peerId, signal),
       clock,
       logger,
     },

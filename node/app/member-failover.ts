@@ -1,21 +1,21 @@
 /** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
 import { ProxyRules } from '../../protocol/placement/proxies.js';
-import { type DetourLine, Detours } from '../network/failover/detours.js';
+import { FallbackRouter, type RequestProxyServices } from '../network/failover/fallback-router.js';
 import { ProxyRoutes } from '../network/failover/proxy-routes.js';
-import type { Homes } from '../network/homes/homes.js';
+import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { NetworkRecord } from '../network/network-record.js';
-import { DetourCalls } from '../peers/detour-calls.js';
-import type { Network } from '../peers/network.js';
+import { FallbackRoutingCalls } from '../peers/fallback-calls.js';
+import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
-export interface JoinedDetoursDeps {
+export interface FailoverServicesDeps {
   core: NodeCore;
-  domain: Domain;
+  domain: DomainServices;
   record: NetworkRecord;
-  network: Network;
-  homes: Homes;
+  network: NodePeerNetwork;
+  homes: AccountHomeManager;
   /** Returns the PeerId of the member with the given node number. */
   member: (node: number) => string | undefined;
   logPartners: () => string[];
@@ -23,24 +23,43 @@ export interface JoinedDetoursDeps {
   digest?: () => { state: string };
 }
 
-export interface JoinedDetours extends DetourLine {
-  guide: Detours;
-  calls: DetourCalls;
+export interface FailoverServices extends RequestProxyServices {
+  guide: FallbackRouter;
+  calls: FallbackRoutingCalls;
 }
 
 const ENTRANCES_MAX = 3;
 
-export function createDetours(deps: JoinedDetoursDeps): JoinedDetours {
+export function createFailoverServices(deps: FailoverServicesDeps): FailoverServices {
   const { core, homes, member, isLeaving } = deps;
   const { key, log, leases, guests } = core;
   const { clock, logger } = core.runtime;
   const { jobs, scheduler, uploads } = deps.domain;
   const { coordinator, credential } = deps.record;
   const { host, peers, lanes, registration, directory } = deps.network;
-  const calls = new DetourCalls({ host, member, whereabouts: (query) => guide.whereabouts(query), clock, log: logger });
-  const guide: Detours = new Detours({
-    ...{ self: key.peerId, signer: key, coordinator, credential, registration, holders: peers, courier: lanes },
-    ...{ log, leases, guests, homes, uploads, isLeaving, clock, logger },
+  const calls = new FallbackRoutingCalls({
+    host,
+    member,
+    whereabouts: (query) => guide.whereabouts(query),
+    clock,
+    log: logger,
+  });
+  const guide: FallbackRouter = new FallbackRouter({
+    self: key.peerId,
+    signer: key,
+    coordinator,
+    credential,
+    registration,
+    holders: peers,
+    courier: lanes,
+    log,
+    leases,
+    guests,
+    homes,
+    uploads,
+    isLeaving,
+    clock,
+    logger,
     ask: (...args) => calls.ask(...args),
     hints: (...args) => calls.hints(...args),
     accountNamed: (login) => core.accounts.heldByLogin(login),

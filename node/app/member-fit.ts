@@ -3,24 +3,24 @@
  * root.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { findUnserved, type Unserved } from '../network/drain/unserved.js';
-import { DigestUpdates } from '../network/fit/digest-updates.js';
-import { Reporter } from '../network/fit/reporter.js';
-import { UrgentMoves, type UrgentMovesDeps } from '../network/fit/urgent-moves.js';
-import type { Homes } from '../network/homes/homes.js';
+import { type DrainCoverageGaps, findDrainCoverageGaps } from '../network/drain/unserved.js';
+import { JobDigestUpdater } from '../network/fit/digest-updates.js';
+import { CapabilityReporter } from '../network/fit/reporter.js';
+import { MissingToolAccountMover, type MissingToolAccountMoverDeps } from '../network/fit/urgent-moves.js';
+import type { AccountHomeManager } from '../network/homes/homes.js';
 import { CatalogCalls } from '../peers/catalog-calls.js';
-import type { Network } from '../peers/network.js';
-import type { JoinedDeps } from './member-peers.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import type { MemberServicesDeps } from './member-peers.js';
 
-export type Fit = ReturnType<typeof createFit>;
+export type ToolMatchingServices = ReturnType<typeof createToolMatchingServices>;
 
-interface ToolMatchingDeps extends Pick<UrgentMovesDeps, 'homecoming' | 'isAsking'> {
-  network: Network;
-  homes: Pick<Homes, 'status'>;
+interface ToolMatchingDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming' | 'isAsking'> {
+  network: NodePeerNetwork;
+  homes: Pick<AccountHomeManager, 'status'>;
   isLeaving(): boolean;
 }
 
-export function createFit({ core, domain, record }: JoinedDeps, deps: ToolMatchingDeps) {
+export function createToolMatchingServices({ core, domain, record }: MemberServicesDeps, deps: ToolMatchingDeps) {
   const { homes, homecoming, isAsking, isLeaving } = deps;
   const { host, registration, peers } = deps.network;
   const { log, leases } = core;
@@ -41,7 +41,7 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: ToolMatchi
     !isLeaving() && homes.status(account).at === 'here' && !interactive?.runsFor(account);
   const reportAgain = (account: string) => reporter.reportOtherWork(account);
   const isBlocked = (account: string) => reporter.needs.get(account)?.isBlocked === true;
-  const moves = new UrgentMoves({
+  const moves = new MissingToolAccountMover({
     coordinator: calls,
     homecoming,
     isAsking,
@@ -51,7 +51,7 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: ToolMatchi
     clock,
     logger,
   });
-  const reporter: Reporter = new Reporter({
+  const reporter: CapabilityReporter = new CapabilityReporter({
     log,
     leases,
     capabilities,
@@ -68,7 +68,7 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: ToolMatchi
     onStepWaits: (listener) => domain.scheduler.waits.add(listener),
     onReported: (accounts) => moves.consider(accounts),
   });
-  const digests = new DigestUpdates({
+  const digests = new JobDigestUpdater({
     log,
     capabilities,
     clock,
@@ -76,10 +76,14 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: ToolMatchi
     open: reporter.needs,
     ask: (node, needs, signal) => calls.newerDigests(node, needs, signal),
   });
-  const unserved = async (signal = new AbortController().signal): Promise<Unserved | null> => {
+  const unserved = async (signal = new AbortController().signal): Promise<DrainCoverageGaps | null> => {
     if (!calls.isAvailable() || !(await reporter.flush(signal))) return null;
     try {
-      return await findUnserved(calls, { capabilities: capabilities.list(), accounts: leases.accounts() }, signal);
+      return await findDrainCoverageGaps(
+        calls,
+        { capabilities: capabilities.list(), accounts: leases.accounts() },
+        signal,
+      );
     } catch (error) {
       if (isDomainError(error)) return null;
       throw error;

@@ -1,31 +1,31 @@
 /** Builds the services that fetch and replicate institutions' logs on a member node. Called by member-services.ts. */
 
-import { administerCall, type UserAction } from '../../protocol/calls/administration.js';
+import { administerUserCall, type UserAction } from '../../protocol/calls/administration.js';
 import { institutionOfAccount, isInstitutionLog } from '../../protocol/trust/institution.js';
-import { call } from '../../protocol/wire/rpc.js';
-import { isUpgradedVersion } from '../../protocol/wire/versions.js';
-import { actForInstitution } from '../accounts/administration/user-actions.js';
-import { Custody, type CustodyDeps } from '../network/institutions/custody.js';
-import { InstitutionFollower } from '../network/institutions/follower.js';
-import { Roster } from '../network/institutions/roster.js';
-import { NetworkUserHomes, type NetworkUserHomesDeps } from '../network/institutions/user-homes.js';
-import type { HolderWatch } from '../network/replication/holder-watch.js';
-import type { Network } from '../peers/network.js';
-import type { JoinedDeps } from './member-peers.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
+import { handleRemoteUserAction } from '../accounts/administration/user-actions.js';
+import { InstitutionLogCustody, type InstitutionLogCustodyDeps } from '../network/institutions/custody.js';
+import { InstitutionLogFollower } from '../network/institutions/follower.js';
+import { InstitutionNodeIndex } from '../network/institutions/node-index.js';
+import { RemoteUserAdminClient, type RemoteUserAdminClientDeps } from '../network/institutions/user-homes.js';
+import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import type { MemberServicesDeps } from './member-peers.js';
 
-export function createInstitutionParts(
-  { core, record, gate }: JoinedDeps,
-  { members, peers, lanes }: Network,
-  holders: HolderWatch,
-  answerFor: CustodyDeps['answerFor'],
+export function createInstitutionServices(
+  { core, record, gate }: MemberServicesDeps,
+  { members, peers, lanes }: NodePeerNetwork,
+  holders: HolderAbsenceMonitor,
+  answerFor: InstitutionLogCustodyDeps['answerFor'],
 ) {
   const { institutions, log } = core;
   const { clock, logger } = core.runtime;
   const self = core.key.peerId;
-  const institutionNodes = new Roster(members);
+  const institutionNodes = new InstitutionNodeIndex(members);
   const nodesOf = (id: string) => institutionNodes.nodesOf(id);
   const hasLeft = (peer: string) => members.get(peer) === undefined || peers.status(peer)?.state === 'drained';
-  const follower = new InstitutionFollower({
+  const follower = new InstitutionLogFollower({
     self,
     coordinator: record.coordinator,
     nodesOf,
@@ -41,9 +41,9 @@ export function createInstitutionParts(
     refresh: (id, maxAgeMs) => follower.refresh(id, maxAgeMs),
     isUnconfirmed: (id) => follower.isUnconfirmed(id),
     hasUpgradedNode: (id) =>
-      nodesOf(id).some((peer) => peer === self || isUpgradedVersion(peers.status(peer)?.version)),
+      nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
   };
-  const custody = new Custody({
+  const custody = new InstitutionLogCustody({
     institutions,
     homed: () => core.leases.accounts(),
     leases: core.guests,
@@ -70,11 +70,11 @@ export function createInstitutionParts(
  * Builds the client and the handler for admin actions that run on a user's home node. `searchHome` finds the home while
  * the coordinator is down.
  */
-export function createAdministration(
-  { core, domain, record }: JoinedDeps,
-  { host, members, peers, directory, registration }: Network,
-  otherHomes: NetworkUserHomesDeps['otherHomes'],
-  searchHome: NetworkUserHomesDeps['locate'],
+export function createRemoteUserAdmin(
+  { core, domain, record }: MemberServicesDeps,
+  { host, members, peers, directory, registration }: NodePeerNetwork,
+  otherHomes: RemoteUserAdminClientDeps['otherHomes'],
+  searchHome: RemoteUserAdminClientDeps['locate'],
 ) {
   const { institutions, accounts, log } = core;
   const institutionOf = async (account: string) => {
@@ -87,8 +87,8 @@ export function createAdministration(
     return institutions.nameOf(account);
   };
   const administer = (peer: string, account: string, action: UserAction) =>
-    actForInstitution({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
-  const userHomes = new NetworkUserHomes({
+    handleRemoteUserAction({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
+  const userHomes = new RemoteUserAdminClient({
     institution: record.name,
     institutionOf,
     hasNode: (name) => members.list().some((one) => one.name === name && peers.status(one.peerId)?.state !== 'drained'),
@@ -103,7 +103,9 @@ export function createAdministration(
       return serves ? home : undefined;
     },
     call: (home, account, action) =>
-      home === host.peerId ? administer(home, account, action) : call(host, home, administerCall, { account, action }),
+      home === host.peerId
+        ? administer(home, account, action)
+        : callPeer(host, home, administerUserCall, { account, action }),
     recall: (account) => directory.recall(account),
     isServedHere: (account) => accounts.isHome(account) && domain.homes.status(account).at === 'here',
     nameOf: (peer) => peers.nameOf(peer),

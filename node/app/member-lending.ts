@@ -2,23 +2,23 @@
  * Builds the services that offload jobs to other nodes and run jobs for them (jobs/lending/). Part of the composition
  * root.
  */
-import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import { Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
-import type { Elsewhere } from '../jobs/handover/remote-runs.js';
+import type { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { Lender } from '../jobs/lending/lender.js';
-import { Offloader } from '../jobs/lending/offloader.js';
+import { JobOffloader } from '../jobs/lending/offloader.js';
 import type { NetworkRecord } from '../network/network-record.js';
 import { LendingCalls } from '../peers/lending-calls.js';
-import type { Network } from '../peers/network.js';
+import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
-export interface JoinedLendingDeps {
+export interface LendingServicesDeps {
   core: NodeCore;
-  domain: Domain;
+  domain: DomainServices;
   record: NetworkRecord;
-  network: Network;
-  elsewhere: Pick<Elsewhere, 'look'>;
+  network: NodePeerNetwork;
+  elsewhere: Pick<RemoteJobMonitor, 'look'>;
   homeOf: (account: string) => Promise<string | undefined>;
   bytesPerSecond: () => number | undefined;
 }
@@ -27,14 +27,14 @@ export interface JoinedLendingDeps {
  * Returns the lending services with their lifecycle names. The lender and the offloader each start when first enabled,
  * and reject work while disabled.
  */
-export function createLending(deps: JoinedLendingDeps): [string, Part][] {
+export function createLendingServices(deps: LendingServicesDeps): [string, LifecycleService][] {
   const { options, live, runtime } = deps.core;
   const { loans } = deps.domain.jobs.jobSide.keeper;
   const { host } = deps.network;
   const calls = new LendingCalls({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
   const parts = new Lifecycle({ log: runtime.logger });
   let lender: Lender | undefined;
-  let offloader: Offloader | undefined;
+  let offloader: JobOffloader | undefined;
   const startEnabled = () => {
     if (lender === undefined && (options['jobs.offload'] || options['jobs.lend'] || loans.size > 0)) {
       const created = parts.add('lent slots', createLender(deps, calls));
@@ -54,7 +54,7 @@ export function createLending(deps: JoinedLendingDeps): [string, Part][] {
   return [['lending', { start, stop: () => parts.stop() }]];
 }
 
-function createLender({ core, domain, network, record }: JoinedLendingDeps, calls: LendingCalls): Lender {
+function createLender({ core, domain, network, record }: LendingServicesDeps, calls: LendingCalls): Lender {
   const { options, live } = core;
   const { coordinator } = record;
   const slots = () => options['jobs.lendSlots'] ?? Math.max(1, Math.floor(options['jobs.slots'] / 2));
@@ -72,10 +72,10 @@ function createLender({ core, domain, network, record }: JoinedLendingDeps, call
   );
 }
 
-function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloader {
+function createOffloader(deps: LendingServicesDeps, calls: LendingCalls): JobOffloader {
   const { options, live } = deps.core;
   const { peers } = deps.network;
-  return new Offloader(
+  return new JobOffloader(
     {
       side: deps.domain.jobs.jobSide,
       line: calls,

@@ -1,20 +1,20 @@
 /** Builds the service that forwards the log entries of lost nodes. Part of the composition root. */
-import { OrphanedEntries, type OrphanedEntriesDeps } from '../network/homes/orphaned-entries.js';
-import type { HolderWatch } from '../network/replication/holder-watch.js';
-import type { Network } from '../peers/network.js';
-import type { JoinedDeps } from './member-peers.js';
+import { OrphanedEntryForwarder, type OrphanedEntryForwarderDeps } from '../network/homes/orphaned-entries.js';
+import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import type { MemberServicesDeps } from './member-peers.js';
 
-export function createOrphanedEntries(
-  { core, record }: JoinedDeps,
-  parts: { network: Network; holders: HolderWatch; isPaused(): boolean },
-  homeOf: OrphanedEntriesDeps['homeOf'],
-): OrphanedEntries {
+export function createOrphanedEntryForwarder(
+  { core, record }: MemberServicesDeps,
+  parts: { network: NodePeerNetwork; holders: HolderAbsenceMonitor; isPaused(): boolean },
+  homeOf: OrphanedEntryForwarderDeps['homeOf'],
+): OrphanedEntryForwarder {
   const { members, peers, lanes } = parts.network;
   const { holders } = parts;
-  // `HolderWatch` does not report a node that died during its drain as lost.
+  // `HolderAbsenceMonitor` does not report a node that died during its drain as lost.
   const isLost = (peer: string) =>
     holders.isLost(peer) || (peers.liveness(peer) === 'dead' && peers.status(peer)?.state === 'draining');
-  return new OrphanedEntries({
+  return new OrphanedEntryForwarder({
     self: core.key.peerId,
     repository: record.coordinator,
     store: core.store,

@@ -1,32 +1,32 @@
 /** Builds a member node's libp2p adapter (peers/). Part of the composition root. */
 
-import type { Pace } from '../../protocol/blobs/pace.js';
-import type { Command, ErasureNews } from '../../protocol/calls/register.js';
+import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
+import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
-import type { WrittenUntil } from '../network/deletion/written-until.js';
+import type { LogWatermarkTracker } from '../network/deletion/log-watermark.js';
 import type { DrainGate } from '../network/drain/gate.js';
 import type { NetworkRecord } from '../network/network-record.js';
 import { writeNetworkRecord } from '../network/network-record.js';
 import type { Ledger } from '../network/replication/ledger.js';
-import type { Replication } from '../network/replication/replication.js';
-import type { SecondHolder } from '../network/replication/second-holder.js';
+import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
 import type { TransferRules } from '../peers/lanes.js';
-import { Network, type NodeLoad } from '../peers/network.js';
-import type { Welcome } from '../peers/registration.js';
+import { type NodeLoad, NodePeerNetwork } from '../peers/network.js';
+import type { RegistrationWelcome } from '../peers/registration.js';
 import type { NodeCore } from './core.js';
-import type { NodeErasure } from './erasure.js';
-import type { Domain } from './services.js';
+import type { NodeErasureServices } from './erasure.js';
+import type { DomainServices } from './services.js';
 
-export interface JoinedDeps {
+export interface MemberServicesDeps {
   core: NodeCore;
-  domain: Domain;
+  domain: DomainServices;
   record: NetworkRecord;
   ledger: Ledger;
-  replication: Replication;
-  secondHolder?: SecondHolder;
+  replication: DurabilityTracker;
+  secondHolder?: WriteConfirmationWaiter;
   gate: DrainGate;
-  erasure?: NodeErasure | undefined;
+  erasure?: NodeErasureServices | undefined;
   digest: () => NodeLoad;
   acceptTunnel: (stream: ByteStream) => Promise<void>;
   onClone: (refusal: DomainError) => void;
@@ -36,24 +36,27 @@ export interface JoinedDeps {
 export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
 
 /** The state that the libp2p adapter reads from the member services, and the events that it reports to them. */
-export interface NetworkListener {
-  readonly written: WrittenUntil['written'];
+export interface PeerNetworkCallbacks {
+  readonly written: LogWatermarkTracker['written'];
   readonly takesDetours: boolean;
   readonly placement?: TransferRules;
-  readonly blobReplicator?: { pace: Pace };
+  readonly blobReplicator?: { pace: BandwidthThrottle };
   logPartners(): string[];
   followers?(): string[];
-  onWelcome(welcome: Welcome): Promise<void>;
+  onWelcome(welcome: RegistrationWelcome): Promise<void>;
   onAway(): void;
-  onErasures?(news: ErasureNews): void;
-  onCommand(command: Command): Promise<void>;
+  onErasures?(news: ErasureSyncState): void;
+  onCommand(command: CoordinatorAccountCommand): Promise<void>;
 }
 
 /**
  * Creates the libp2p adapter. `listener` returns undefined until the member services, which need the adapter, are
  * built.
  */
-export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener | undefined): Promise<Network> {
+export function createNodePeerNetwork(
+  deps: MemberServicesDeps,
+  listener: () => PeerNetworkCallbacks | undefined,
+): Promise<NodePeerNetwork> {
   const { core, record } = deps;
   const { options, runtime, key, store, log, blobs, leases, info } = core;
   const { freeBytes } = blobs.usage();
@@ -67,7 +70,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
     if (built === undefined) throw new Error('the libp2p adapter was used before the member services were built');
     return built;
   };
-  return Network.create(
+  return NodePeerNetwork.create(
     {
       key,
       store,

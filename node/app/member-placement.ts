@@ -1,21 +1,21 @@
 /** Builds the services that apply placement rules on a member node. Part of the composition root. */
 import { type BlobOwner, placementCalls } from '../../protocol/calls/placement.js';
-import { BlobRules } from '../../protocol/placement/blob-rules.js';
-import { Eviction } from '../../protocol/placement/eviction.js';
-import { RuleExchange } from '../../protocol/placement/exchange.js';
+import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
+import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import { PlacementRuleExchange } from '../../protocol/placement/exchange.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { deleteRows, rowsOf } from '../../protocol/runtime/store/delete-rows.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { LocalFiles } from '../network/placement/local-files.js';
-import { OutsideCopies } from '../network/placement/outside-copies.js';
-import { OwnRule } from '../network/placement/own-rule.js';
-import { SeparateLogs, type SeparateLogsDeps } from '../network/placement/separate-logs.js';
+import { LocalOnlyCopyReviewer } from '../network/placement/local-files.js';
+import { OutsideCopyEraser } from '../network/placement/outside-copies.js';
+import { NodePlacementRulePublisher } from '../network/placement/own-rule.js';
+import { RestrictedLogReplicator, type RestrictedLogReplicatorDeps } from '../network/placement/separate-logs.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
-import type { Network } from '../peers/network.js';
-import type { JoinedDeps } from './member-peers.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import type { MemberServicesDeps } from './member-peers.js';
 
 const OWNERS_QUERY_TIMEOUT_MS = 10_000;
 
@@ -26,11 +26,11 @@ interface LateBoundServices {
   logPartners(): number;
 }
 
-export type MemberPlacement = ReturnType<typeof createPlacement>;
+export type MemberPlacementServices = ReturnType<typeof createPlacementServices>;
 
-export function createPlacement(
-  deps: JoinedDeps & Pick<SeparateLogsDeps, 'leases'>,
-  network: Network,
+export function createPlacementServices(
+  deps: MemberServicesDeps & Pick<RestrictedLogReplicatorDeps, 'leases'>,
+  network: NodePeerNetwork,
   later: LateBoundServices,
 ) {
   const { core, ledger, record } = deps;
@@ -40,15 +40,21 @@ export function createPlacement(
   policy.use({ members, statusOf: (peer) => peers.status(peer) });
   const storeOf = (peer: string) =>
     peer === record.coordinator ? later.repositoryStore() : peers.status(peer)?.storeId;
-  const blobRules = new BlobRules({
+  const blobRules = new BlobPlacementRules({
     policy,
     store,
     askOwners: (blobs) => queryBlobOwners(network, blobs),
     producersOf: (blob) => deps.domain.jobs.across.producersOf(blob),
   });
   const eviction = createEviction(deps, blobRules);
-  const exchange = new RuleExchange({ host, rules: policy.rules, answers: eviction.answers(), clock, log: logger });
-  const ownRule = new OwnRule(
+  const exchange = new PlacementRuleExchange({
+    host,
+    rules: policy.rules,
+    answers: eviction.answers(),
+    clock,
+    log: logger,
+  });
+  const ownRule = new NodePlacementRulePublisher(
     { rules: policy.rules, signer: core.key, clock, logger },
     live.follow(() => ({
       maySendTo: options['replication.maySendTo'],
@@ -58,19 +64,19 @@ export function createPlacement(
   );
   live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
   const isPaused = () => later.blobReplicator().isPaused();
-  const separate = new SeparateLogs(
+  const separate = new RestrictedLogReplicator(
     { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, clock, logger },
     live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
   );
   const onReviewed = (blobs: string[]) => later.blobReplicator().changed(blobs);
-  const localFiles = new LocalFiles({ blobRules, store, log, ledger, onReviewed, clock, logger });
+  const localFiles = new LocalOnlyCopyReviewer({ blobRules, store, log, ledger, onReviewed, clock, logger });
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
-  const beforeNetwork: [string, Part][] = [
+  const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],
     ['eviction', eviction],
     ['exchange of placement rules', exchange],
   ];
-  const afterNetwork: [string, Part][] = [
+  const afterNetwork: [string, LifecycleService][] = [
     ['separate logs', separate],
     ['local-only files', localFiles],
     ['outside copies', outsideCopies],
@@ -78,8 +84,8 @@ export function createPlacement(
   return { policy, blobRules, exchange, separate, outsideCopies, beforeNetwork, afterNetwork };
 }
 
-async function queryBlobOwners({ host, members }: Network, blobs: string[]): Promise<BlobOwner[][]> {
-  const ask = (signal: AbortSignal) => call(host, members.coordinator, placementCalls.owners, { blobs }, signal);
+async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwner[][]> {
+  const ask = (signal: AbortSignal) => callPeer(host, members.coordinator, placementCalls.owners, { blobs }, signal);
   try {
     return (await within(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
   } catch (error) {
@@ -89,7 +95,7 @@ async function queryBlobOwners({ host, members }: Network, blobs: string[]): Pro
   }
 }
 
-function createEviction({ core, domain }: JoinedDeps, blobRules: BlobRules): Eviction {
+function createEviction({ core, domain }: MemberServicesDeps, blobRules: BlobPlacementRules): LocalOnlyDataEvictor {
   const { store, log, blobs, evicted, guests } = core;
   const { jobs, judges, usage } = domain;
   const node = {
@@ -102,20 +108,20 @@ function createEviction({ core, domain }: JoinedDeps, blobRules: BlobRules): Evi
     isNeeded: (blob: string) => judges.isNeeded(blob),
     release: (some: readonly string[]) => judges.release(some),
     forget: async (account: string) => {
-      await deleteRows(store, NODE_NAMESPACE.changes, rowsOf(account));
-      await deleteRows(store, NODE_NAMESPACE.unmerged, rowsOf(account));
+      await deleteRows(store, NODE_NAMESPACE.changes, keyRangeForId(account));
+      await deleteRows(store, NODE_NAMESPACE.unmerged, keyRangeForId(account));
     },
   };
-  return new Eviction({ blobRules, evicted, store, log: () => log, blobs: () => blobs, usage, node });
+  return new LocalOnlyDataEvictor({ blobRules, evicted, store, log: () => log, blobs: () => blobs, usage, node });
 }
 
 function createOutsideCopies(
-  { core }: JoinedDeps,
-  { host, members, peers, lanes }: Network,
-  exchange: RuleExchange,
+  { core }: MemberServicesDeps,
+  { host, members, peers, lanes }: NodePeerNetwork,
+  exchange: PlacementRuleExchange,
   storeOf: (peer: string) => string | undefined,
-): OutsideCopies {
-  return new OutsideCopies({
+): OutsideCopyEraser {
+  return new OutsideCopyEraser({
     policy: core.placement,
     store: core.store,
     log: core.log,
@@ -131,11 +137,11 @@ function createOutsideCopies(
       lanes.fetch(blob, signal, undefined, undefined, [{ peer, addresses: peers.status(peer)?.addresses ?? [] }]),
     evictFiles: async (peer, account, blobs, signal) => {
       await exchange.tell(peer, signal);
-      return call(host, peer, placementCalls.evictFiles, { account, blobs }, signal);
+      return callPeer(host, peer, placementCalls.evictFiles, { account, blobs }, signal);
     },
     evictLog: async (peer, account, vector, signal) => {
       await exchange.tell(peer, signal);
-      return call(host, peer, placementCalls.evictLog, { account, vector }, signal);
+      return callPeer(host, peer, placementCalls.evictLog, { account, vector }, signal);
     },
     clock: core.runtime.clock,
     logger: core.runtime.logger,

@@ -3,46 +3,46 @@
  * client on top of them.
  */
 
-import type { Command, ErasureNews } from '../../protocol/calls/register.js';
-import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol/calls/register.js';
+import { Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { checkLease } from '../../protocol/trust/lease.js';
-import { Elsewhere } from '../jobs/handover/remote-runs.js';
-import { Absence } from '../network/away/absence.js';
-import { AtWork } from '../network/away/at-work.js';
-import { WrittenUntil } from '../network/deletion/written-until.js';
-import type { Leaving } from '../network/drain/leaving.js';
-import { Assignments } from '../network/homes/assignments.js';
-import { Homecoming } from '../network/homes/failback.js';
-import { Homes } from '../network/homes/homes.js';
-import type { OtherHomes } from '../network/homes/other-homes.js';
-import type { Prefetch } from '../network/homes/prefetch.js';
-import { Waiting } from '../network/homes/waiting.js';
-import { WaitingIds } from '../network/homes/waiting-ids.js';
+import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
+import { TemporaryShutdown } from '../network/away/absence.js';
+import { ActiveUserTracker } from '../network/away/active-users.js';
+import { LogWatermarkTracker } from '../network/deletion/log-watermark.js';
+import type { DrainProcedure } from '../network/drain/procedure.js';
+import { HomeAssignmentSync } from '../network/homes/assignments.js';
+import { AccountFailback } from '../network/homes/failback.js';
+import { AccountHomeManager } from '../network/homes/homes.js';
+import type { RemoteAccountReader } from '../network/homes/other-homes.js';
+import type { RecentFilePrefetcher } from '../network/homes/prefetch.js';
+import { StrandedChangesTracker } from '../network/homes/stranded-changes.js';
+import { MissingItemExplainer } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
-import { bringAway } from '../network/replication/bring-away.js';
-import { HolderWatch } from '../network/replication/holder-watch.js';
-import { servingDomains } from '../network/replication/holders.js';
-import { Inventories } from '../network/replication/inventories.js';
+import { flushToPeers } from '../network/replication/flush-to-peers.js';
+import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import { createServingDomainLookup } from '../network/replication/holders.js';
+import { HolderCopyAuditor } from '../network/replication/inventories.js';
 import { LogReplicator } from '../network/replication/log-replicator.js';
-import { RestoredHolders } from '../network/replication/restored-holders.js';
+import { RestoredHolderDetector } from '../network/replication/restored-holders.js';
 import { AccountCalls } from '../peers/account-calls.js';
 import { ErasureClient } from '../peers/erasure-client.js';
 import { HandoverClient } from '../peers/handover-client.js';
 import { JobCalls } from '../peers/job-calls.js';
-import type { Network } from '../peers/network.js';
-import { Providing } from '../peers/providing.js';
-import type { Welcome } from '../peers/registration.js';
-import { Adoption, createPrefetch } from './member-adoption.js';
-import { createBundles, type MemberBundles } from './member-bundles.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import { DhtProviderPublisher } from '../peers/providing.js';
+import type { RegistrationWelcome } from '../peers/registration.js';
+import { AccountAdoption, createBlobPrefetcher } from './member-adoption.js';
+import { createBundleServices, type MemberBundleServices } from './member-bundles.js';
 import { createMemberDrain } from './member-drain.js';
-import { createDetours, type JoinedDetours } from './member-failover.js';
-import { createFit, type Fit } from './member-fit.js';
-import { createAdministration, createInstitutionParts } from './member-institutions.js';
-import { createLending } from './member-lending.js';
-import { createOrphanedEntries } from './member-orphans.js';
-import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
-import { createPlacement, type MemberPlacement } from './member-placement.js';
-import { createSharedReads, type SharedReads } from './member-sharing.js';
+import { createFailoverServices, type FailoverServices } from './member-failover.js';
+import { createToolMatchingServices, type ToolMatchingServices } from './member-fit.js';
+import { createInstitutionServices, createRemoteUserAdmin } from './member-institutions.js';
+import { createLendingServices } from './member-lending.js';
+import { createOrphanedEntryForwarder } from './member-orphans.js';
+import { DHT_BLOB_BYTES_MIN, type MemberServicesDeps, type PeerNetworkCallbacks } from './member-peers.js';
+import { createPlacementServices, type MemberPlacementServices } from './member-placement.js';
+import { createRemoteSharingServices, type RemoteSharingServices } from './member-sharing.js';
 
 /**
  * Timeout of one blob push. It is long because a push may be a terabyte; the transfer channel detects stalls itself.
@@ -63,42 +63,42 @@ const REPLICATION_OPTIONS = [
   'replication.repairBytesPerSecond',
 ] as const;
 
-export class JoinedParts implements NetworkListener, Part {
-  readonly network: Network;
-  readonly homes: Homes;
-  readonly homecoming: Homecoming;
-  readonly fit: Fit;
-  readonly detour: JoinedDetours;
+export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
+  readonly network: NodePeerNetwork;
+  readonly homes: AccountHomeManager;
+  readonly homecoming: AccountFailback;
+  readonly fit: ToolMatchingServices;
+  readonly detour: FailoverServices;
   readonly logReplicator: LogReplicator;
   readonly blobReplicator: BlobReplicator;
-  readonly holders: HolderWatch;
-  readonly bundles: MemberBundles;
-  readonly leaving: Leaving;
-  readonly absence: Absence;
+  readonly holders: HolderAbsenceMonitor;
+  readonly bundles: MemberBundleServices;
+  readonly leaving: DrainProcedure;
+  readonly absence: TemporaryShutdown;
   readonly jobCalls: JobCalls;
   readonly accountCalls: AccountCalls;
-  readonly administration: ReturnType<typeof createAdministration>;
-  readonly otherHomes: OtherHomes;
-  readonly inventories: Inventories;
-  readonly placement: MemberPlacement;
+  readonly administration: ReturnType<typeof createRemoteUserAdmin>;
+  readonly otherHomes: RemoteAccountReader;
+  readonly inventories: HolderCopyAuditor;
+  readonly placement: MemberPlacementServices;
   readonly erasures: ErasureClient | undefined;
-  private readonly writtenUntil: WrittenUntil;
+  private readonly writtenUntil: LogWatermarkTracker;
   /** The repository's PeerId and store id, from the last registration with the coordinator. */
   private repository: { peer: string; storeId: string } | undefined;
-  private readonly institutions: ReturnType<typeof createInstitutionParts>;
-  private readonly sharedReads: SharedReads;
-  private readonly adoption: Adoption;
-  private readonly prefetch: Prefetch;
-  private readonly assignments: Assignments;
-  readonly atWork: AtWork;
-  readonly waiting: Waiting;
-  readonly waitingIds: WaitingIds;
-  private readonly remoteJobs: Elsewhere;
+  private readonly institutions: ReturnType<typeof createInstitutionServices>;
+  private readonly sharedReads: RemoteSharingServices;
+  private readonly adoption: AccountAdoption;
+  private readonly prefetch: RecentFilePrefetcher;
+  private readonly assignments: HomeAssignmentSync;
+  readonly atWork: ActiveUserTracker;
+  readonly waiting: StrandedChangesTracker;
+  readonly waitingIds: MissingItemExplainer;
+  private readonly remoteJobs: RemoteJobMonitor;
   private readonly lifecycle: Lifecycle;
 
   constructor(
-    private readonly deps: JoinedDeps,
-    network: Network,
+    private readonly deps: MemberServicesDeps,
+    network: NodePeerNetwork,
   ) {
     const { core, ledger, replication, record } = deps;
     const { jobs, uploads, passwords, entrance, landings, releasedAt } = deps.domain;
@@ -107,14 +107,14 @@ export class JoinedParts implements NetworkListener, Part {
     this.network = network;
     this.lifecycle = new Lifecycle({ log: logger });
     const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
-    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, grace);
-    this.institutions = createInstitutionParts(deps, network, this.holders, (id, blobs) =>
+    this.holders = new HolderAbsenceMonitor({ peers: network.peers, clock, log: logger }, grace);
+    this.institutions = createInstitutionServices(deps, network, this.holders, (id, blobs) =>
       this.adoption.answerFor(id, blobs),
     );
-    this.placement = createPlacement({ ...deps, leases: this.institutions.custody }, network, {
+    this.placement = createPlacementServices({ ...deps, leases: this.institutions.custody }, network, {
       blobReplicator: () => this.blobReplicator,
       repositoryStore: () => this.repository?.storeId,
-      logPartners: () => logPartners(options['replication.copies']),
+      logPartners: () => getLogPartnerCount(options['replication.copies']),
     });
     const { separate, blobRules } = this.placement;
     this.logReplicator = new LogReplicator(
@@ -132,7 +132,7 @@ export class JoinedParts implements NetworkListener, Part {
       live.follow(() => ({
         maySendTo: options['replication.maySendTo'],
         peerId: core.key.peerId,
-        partners: logPartners(options['replication.copies']),
+        partners: getLogPartnerCount(options['replication.copies']),
         siblings: options['storage.sharedFolder'] === null ? 0 : SAME_INSTITUTION_PARTNERS,
         paused: options['replication.paused'],
       })),
@@ -156,14 +156,14 @@ export class JoinedParts implements NetworkListener, Part {
       this.logReplicator.assign();
       separate.reviewAll();
     });
-    this.inventories = new Inventories(
+    this.inventories = new HolderCopyAuditor(
       { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
       live.follow(() => ({
         self: core.key.peerId,
         intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000),
       })),
     );
-    this.writtenUntil = new WrittenUntil({
+    this.writtenUntil = new LogWatermarkTracker({
       log,
       ledger,
       repository: () => this.repository,
@@ -186,22 +186,25 @@ export class JoinedParts implements NetworkListener, Part {
         clock,
         log: logger,
       });
-    this.waiting = new Waiting({
+    this.waiting = new StrandedChangesTracker({
       ask: (account) => network.directory.waiting(account),
       onCame: (account) => this.homes.catchUp(account),
       clock,
       logger,
     });
     const member = (node: number) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId;
-    this.waitingIds = new WaitingIds({
+    this.waitingIds = new MissingItemExplainer({
       self: core.key.peerId,
       log,
       waiting: this.waiting,
       peers: network.peers,
       member,
     });
-    this.adoption = new Adoption({
-      ...{ core, domain: deps.domain, network, replication },
+    this.adoption = new AccountAdoption({
+      core,
+      domain: deps.domain,
+      network,
+      replication,
       blobReplicator: this.blobReplicator,
       holders: this.holders,
       waiting: this.waiting,
@@ -209,8 +212,8 @@ export class JoinedParts implements NetworkListener, Part {
       reporter: () => this.fit.reporter,
       elsewhere: { look: () => this.remoteJobs.look() },
     });
-    this.prefetch = createPrefetch(core, this);
-    this.homes = new Homes({
+    this.prefetch = createBlobPrefetcher(core, this);
+    this.homes = new AccountHomeManager({
       self: core.key.peerId,
       isOwnClaim: (token) => checkLease(token, { coordinator: record.coordinator }).origin === core.key.peerId,
       log,
@@ -234,9 +237,15 @@ export class JoinedParts implements NetworkListener, Part {
       beforeMove: (signal) => this.fit.reporter.flush(signal),
     });
     const isLeaving = () => deps.digest().state !== 'serving' || this.absence.isGoing;
-    this.homecoming = new Homecoming(
+    this.homecoming = new AccountFailback(
       {
-        ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
+        log,
+        leases,
+        homes: this.homes,
+        uploads,
+        coordinator: handover,
+        clock,
+        logger,
         isLeaving,
         onHosted: (account) => this.fit.reporter.repeat(account),
         isAsking: (account) => this.atWork.isAsking(account) || deps.domain.interactive?.runsFor(account) === true,
@@ -245,10 +254,10 @@ export class JoinedParts implements NetworkListener, Part {
     );
     const { homes, homecoming } = this;
     const isAsking = (account: string) => this.atWork.isAsking(account);
-    this.fit = createFit(deps, { network, homes, homecoming, isAsking, isLeaving });
+    this.fit = createToolMatchingServices(deps, { network, homes, homecoming, isAsking, isLeaving });
     const partners = () => this.logReplicator.partners();
-    this.detour = createDetours({ ...deps, network, homes, member, logPartners: partners, isLeaving });
-    this.assignments = new Assignments({
+    this.detour = createFailoverServices({ ...deps, network, homes, member, logPartners: partners, isLeaving });
+    this.assignments = new HomeAssignmentSync({
       core,
       coordinator: record.coordinator,
       homes,
@@ -256,7 +265,7 @@ export class JoinedParts implements NetworkListener, Part {
       uploads,
       directory,
     });
-    this.sharedReads = createSharedReads(deps, { network, detours: this.detour.calls, member });
+    this.sharedReads = createRemoteSharingServices(deps, { network, detours: this.detour.calls, member });
     this.otherHomes = this.sharedReads.otherHomes;
     this.jobCalls = new JobCalls({
       host,
@@ -265,10 +274,16 @@ export class JoinedParts implements NetworkListener, Part {
       clock,
       log: logger,
     });
-    this.administration = createAdministration(deps, network, this.otherHomes, (id) => this.detour.guide.homeOf(id));
+    this.administration = createRemoteUserAdmin(deps, network, this.otherHomes, (id) => this.detour.guide.homeOf(id));
     this.accountCalls = new AccountCalls({
       administer: this.administration.administer,
-      ...{ host, passwords, entrance, landings, courier: lanes, clock, log: logger },
+      host,
+      passwords,
+      entrance,
+      landings,
+      courier: lanes,
+      clock,
+      log: logger,
       visitors: core.accounts.visitors,
       secondHolder: deps.secondHolder,
       copies: deps.domain.histories.sharing.copies,
@@ -276,7 +291,7 @@ export class JoinedParts implements NetworkListener, Part {
       homeOf: (account) => this.homeOf(account),
       isHome: (account) => core.accounts.isHome(account),
     });
-    this.remoteJobs = new Elsewhere({
+    this.remoteJobs = new RemoteJobMonitor({
       jobs: jobs.across,
       ask: (peer, asked, signal) => this.jobCalls.ask(peer, asked, signal),
       peers,
@@ -289,11 +304,18 @@ export class JoinedParts implements NetworkListener, Part {
       clock,
       logger,
     });
-    this.bundles = createBundles(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
+    this.bundles = createBundleServices(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
     this.leaving = createMemberDrain(deps, this, handover);
-    this.atWork = new AtWork({ clock });
-    this.absence = new Absence({
-      ...{ leases, homes, uploads, coordinator: handover, gate: deps.gate, jobs, clock, logger },
+    this.atWork = new ActiveUserTracker({ clock });
+    this.absence = new TemporaryShutdown({
+      leases,
+      homes,
+      uploads,
+      coordinator: handover,
+      gate: deps.gate,
+      jobs,
+      clock,
+      logger,
       guests: core.guests,
       endPause: () => this.setPaused(false),
       atWork: () => this.atWork.accounts(),
@@ -325,8 +347,10 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('network', network);
       this.lifecycle.add('detours', this.detour.guide);
       this.lifecycle.add('remote jobs', this.remoteJobs);
-      const lending = createLending({
-        ...{ ...this.deps, network, elsewhere: this.remoteJobs },
+      const lending = createLendingServices({
+        ...this.deps,
+        network,
+        elsewhere: this.remoteJobs,
         homeOf: (account) => this.homeOf(account),
         bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
       });
@@ -335,7 +359,7 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('holder monitor', this.holders);
       for (const part of this.placement.afterNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('log replicator', this.logReplicator);
-      const orphaned = createOrphanedEntries(this.deps, this, (account) => this.homeOf(account));
+      const orphaned = createOrphanedEntryForwarder(this.deps, this, (account) => this.homeOf(account));
       this.lifecycle.add('entries of lost nodes', orphaned);
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
@@ -345,18 +369,19 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('log watermark', this.writtenUntil);
       this.lifecycle.add(
         'restored holders',
-        new RestoredHolders({ holders: network.peers, ledger: this.deps.ledger, log }),
+        new RestoredHolderDetector({ holders: network.peers, ledger: this.deps.ledger, log }),
       );
       const { host } = network;
       this.lifecycle.add(
         'provider records',
-        new Providing(
+        new DhtProviderPublisher(
           {
             host,
             blobs: core.blobs,
             homed: () => core.leases.accounts(),
             isLasting: (peer) => network.peers.contacts.isLasting(peer),
-            ...{ clock, log },
+            clock,
+            log,
           },
           { bytesMin: DHT_BLOB_BYTES_MIN },
         ),
@@ -376,15 +401,15 @@ export class JoinedParts implements NetworkListener, Part {
   bring({
     onlyChanges = false,
     ...options
-  }: Parameters<typeof bringAway>[1] & { onlyChanges?: boolean }): Promise<boolean> {
+  }: Parameters<typeof flushToPeers>[1] & { onlyChanges?: boolean }): Promise<boolean> {
     const { replication, ledger, core } = this.deps;
     const { clock, logger } = core.runtime;
     const isPaused = () => this.isPaused();
     const isStuck = () => this.blobReplicator.isStuck();
     const holders = this.network.peers;
     const onlyHere = () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) });
-    const unplaceable = () => this.placement.separate.unplaceable(servingDomains(holders));
-    return bringAway(
+    const unplaceable = () => this.placement.separate.unplaceable(createServingDomainLookup(holders));
+    return flushToPeers(
       { replication: { onlyHere }, ledger, holders, isPaused, isStuck, unplaceable, clock, logger },
       options,
     );
@@ -401,7 +426,7 @@ export class JoinedParts implements NetworkListener, Part {
     this.placement.separate.reviewAll();
   }
 
-  get written(): WrittenUntil['written'] {
+  get written(): LogWatermarkTracker['written'] {
     return this.writtenUntil.written;
   }
 
@@ -422,17 +447,17 @@ export class JoinedParts implements NetworkListener, Part {
     this.detour.guide.missCoordinator();
   }
 
-  onErasures(news: ErasureNews): void {
+  onErasures(news: ErasureSyncState): void {
     this.erasures?.onNews(news);
   }
 
-  onCommand(command: Command): Promise<void> {
+  onCommand(command: CoordinatorAccountCommand): Promise<void> {
     this.adoption.note(command);
     return this.assignments.carryOut(command);
   }
 
   /** Synchronises with the coordinator after every successful registration, including the first. */
-  async onWelcome({ term, repository, repositoryStore, erasures }: Welcome): Promise<void> {
+  async onWelcome({ term, repository, repositoryStore, erasures }: RegistrationWelcome): Promise<void> {
     // A repository that was restored from a backup may have lost data that it confirmed.
     if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
     this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
@@ -459,6 +484,6 @@ export class JoinedParts implements NetworkListener, Part {
  * Returns the number of log partners: at least `copies`, because the repository may be down and data is safe only once
  * its log is.
  */
-export function logPartners(copies: number): number {
+export function getLogPartnerCount(copies: number): number {
   return Math.max(LOG_PARTNERS_MIN, copies);
 }

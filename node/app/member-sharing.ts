@@ -2,22 +2,26 @@
  * Builds the services that read shared items from accounts on other nodes (network/sharing/). Part of the composition
  * root.
  */
-import type { Whom } from '../../protocol/calls/detour.js';
+import type { AccountIdOrLogin } from '../../protocol/calls/fallback-routing.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
-import { search } from '../network/failover/search.js';
-import { OtherHomes } from '../network/homes/other-homes.js';
-import { CopyCheck } from '../network/sharing/copy-check.js';
-import { OwnerSearch } from '../network/sharing/owner-search.js';
-import type { DetourCalls } from '../peers/detour-calls.js';
-import type { Network } from '../peers/network.js';
+import { searchMembersForAccount } from '../network/failover/search.js';
+import { RemoteAccountReader } from '../network/homes/other-homes.js';
+import { LogFreshnessChecker } from '../network/sharing/copy-check.js';
+import { ItemOwnerSearch } from '../network/sharing/owner-search.js';
+import type { FallbackRoutingCalls } from '../peers/fallback-calls.js';
+import type { NodePeerNetwork } from '../peers/network.js';
 import { SharingCalls } from '../peers/sharing-calls.js';
-import type { JoinedDeps } from './member-peers.js';
+import type { MemberServicesDeps } from './member-peers.js';
 
-export type SharedReads = ReturnType<typeof createSharedReads>;
+export type RemoteSharingServices = ReturnType<typeof createRemoteSharingServices>;
 
-export function createSharedReads(
-  { core, record: { coordinator } }: JoinedDeps,
-  { network, detours, member }: { network: Network; detours: DetourCalls; member(node: number): string | undefined },
+export function createRemoteSharingServices(
+  { core, record: { coordinator } }: MemberServicesDeps,
+  {
+    network,
+    detours,
+    member,
+  }: { network: NodePeerNetwork; detours: FallbackRoutingCalls; member(node: number): string | undefined },
 ) {
   const { host, registration, directory, detection, peers: holders, lanes: courier } = network;
   const { placement } = core;
@@ -26,9 +30,9 @@ export function createSharedReads(
   const calls = new SharingCalls({ host, coordinator, accountLog: core.log, clock, log: logger });
   const followersOf = (home: string) => detection.get(home)?.announcement?.followers;
   const queryLocation = detours.ask.bind(detours);
-  const searchMembers = (query: Whom, signal = new AbortController().signal) =>
-    search({ ...base, ask: queryLocation, hints: detours.hints.bind(detours) }, query, signal);
-  const copies = new CopyCheck({
+  const searchMembers = (query: AccountIdOrLogin, signal = new AbortController().signal) =>
+    searchMembersForAccount({ ...base, ask: queryLocation, hints: detours.hints.bind(detours) }, query, signal);
+  const copies = new LogFreshnessChecker({
     ...base,
     log: core.log,
     search: searchMembers,
@@ -41,11 +45,11 @@ export function createSharedReads(
     },
     extent: (account, signal) => calls.extent(account, signal),
   });
-  const otherHomes = new OtherHomes({
+  const otherHomes = new RemoteAccountReader({
     ...base,
     leases: core.guests,
     placement,
-    directory: new OwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
+    directory: new ItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
     check: (id) => (isInstitutionLog(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
     named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,
   });

@@ -1,75 +1,75 @@
 /**
- * The network client of a member node. Implements `Neighbours` with the services of member-services.ts. Built by
+ * The network client of a member node. Implements `NetworkClient` with the services of member-services.ts. Built by
  * node.ts at startup, or when a running node joins.
  */
 
-import type { Need } from '../../protocol/account/needs.js';
-import type { OnComing } from '../../protocol/blobs/blob.js';
+import type { RunRequirement } from '../../protocol/account/needs.js';
+import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
 import type { Reachability } from '../../protocol/calls/join.js';
-import { askMayDelete } from '../../protocol/deletion/ask.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { LIMITS } from '../../protocol/wire/limits.js';
-import type { UserHomes } from '../accounts/administration/remote-users.js';
+import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import type { UserHomeClient } from '../accounts/administration/remote-users.js';
 import type { Directory } from '../accounts/directory.js';
-import type { Absence } from '../network/away/absence.js';
-import type { Bundles } from '../network/bundles/bundles.js';
-import type { OtherJudge } from '../network/deletion/node-judges.js';
-import type { Leaving } from '../network/drain/leaving.js';
+import type { TemporaryShutdown } from '../network/away/absence.js';
+import type { BundleService } from '../network/bundles/bundles.js';
+import type { RemoteDeletionCheck } from '../network/deletion/deletion-policy.js';
+import type { DrainProcedure } from '../network/drain/procedure.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
-import type { Homecoming } from '../network/homes/failback.js';
-import type { HomeGate } from '../network/homes/home-gate.js';
-import type { Homes } from '../network/homes/homes.js';
-import type { OtherHomes } from '../network/homes/other-homes.js';
-import { describeWaiting } from '../network/homes/waiting.js';
-import type { WaitingIds } from '../network/homes/waiting-ids.js';
-import { LibraryLinks } from '../network/institutions/library-links.js';
-import type { NetworkFigures, NetworkNeighbours, Preference } from '../network/neighbours.js';
-import type { NetworkFacts } from '../network/network-facts.js';
-import type { OutsideCopies } from '../network/placement/outside-copies.js';
-import { isHeldElsewhere } from '../network/replication/blob-finder.js';
+import type { AccountFailback } from '../network/homes/failback.js';
+import type { AccountHomeGate } from '../network/homes/home-gate.js';
+import type { AccountHomeManager } from '../network/homes/homes.js';
+import type { RemoteAccountReader } from '../network/homes/other-homes.js';
+import { describeStrandedChanges } from '../network/homes/stranded-changes.js';
+import type { MissingItemExplainer } from '../network/homes/waiting-ids.js';
+import { LibraryLogLookup } from '../network/institutions/library-links.js';
+import type { HomeNodePreference, JoinedNetworkClient, MemberNetworkStats } from '../network/network-client.js';
+import type { NetworkSnapshot } from '../network/network-snapshot.js';
+import type { OutsideCopyEraser } from '../network/placement/outside-copies.js';
+import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
-import type { HolderWatch } from '../network/replication/holder-watch.js';
+import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { LogReplicator } from '../network/replication/log-replicator.js';
 import type { AccountCalls } from '../peers/account-calls.js';
 import type { JobCalls } from '../peers/job-calls.js';
-import type { FetchCounts } from '../peers/lanes.js';
-import type { Network } from '../peers/network.js';
-import type { JoinedDetours } from './member-failover.js';
-import { createNetwork, type JoinedDeps } from './member-peers.js';
-import { JoinedParts } from './member-services.js';
+import type { BlobFetchCounts } from '../peers/lanes.js';
+import type { NodePeerNetwork } from '../peers/network.js';
+import type { FailoverServices } from './member-failover.js';
+import { createNodePeerNetwork, type MemberServicesDeps } from './member-peers.js';
+import { MemberServices } from './member-services.js';
 
 /** Time limit for flushing data to peers at shutdown. Short, because an operator or a supervisor is waiting. */
 const FLUSH_TIMEOUT_MS = 10_000;
 /** Time limit for the final flush of log entries, during which no node serves this node's users. */
 const FINAL_FLUSH_TIMEOUT_MS = 3000;
 
-export class Joined implements NetworkNeighbours, Part {
-  readonly network: Network;
-  readonly homes: Homes;
-  readonly homecoming: Homecoming;
-  readonly detour: JoinedDetours;
+export class MemberNetworkClient implements JoinedNetworkClient, LifecycleService {
+  readonly network: NodePeerNetwork;
+  readonly homes: AccountHomeManager;
+  readonly homecoming: AccountFailback;
+  readonly detour: FailoverServices;
   readonly logReplicator: LogReplicator;
   readonly blobReplicator: BlobReplicator;
-  readonly holders: HolderWatch;
-  readonly leaving: Leaving;
-  readonly absence: Absence;
+  readonly holders: HolderAbsenceMonitor;
+  readonly leaving: DrainProcedure;
+  readonly absence: TemporaryShutdown;
   readonly jobCalls: JobCalls;
   readonly accountCalls: AccountCalls;
-  readonly userHomes: UserHomes;
-  readonly libraryLinks: LibraryLinks;
-  readonly otherHomes: OtherHomes;
+  readonly userHomes: UserHomeClient;
+  readonly libraryLinks: LibraryLogLookup;
+  readonly otherHomes: RemoteAccountReader;
 
-  static async create(deps: JoinedDeps): Promise<Joined> {
-    let parts: JoinedParts | undefined;
-    const network = await createNetwork(deps, () => parts);
-    parts = new JoinedParts(deps, network);
-    return new Joined(deps, parts);
+  static async create(deps: MemberServicesDeps): Promise<MemberNetworkClient> {
+    let parts: MemberServices | undefined;
+    const network = await createNodePeerNetwork(deps, () => parts);
+    parts = new MemberServices(deps, network);
+    return new MemberNetworkClient(deps, parts);
   }
 
   private constructor(
-    private readonly deps: JoinedDeps,
-    private readonly services: JoinedParts,
+    private readonly deps: MemberServicesDeps,
+    private readonly services: MemberServices,
   ) {
     this.network = services.network;
     this.homes = services.homes;
@@ -83,7 +83,7 @@ export class Joined implements NetworkNeighbours, Part {
     this.jobCalls = services.jobCalls;
     this.accountCalls = services.accountCalls;
     this.userHomes = services.administration.userHomes;
-    this.libraryLinks = new LibraryLinks({ directory: services.network.directory, clock: deps.core.runtime.clock });
+    this.libraryLinks = new LibraryLogLookup({ directory: services.network.directory, clock: deps.core.runtime.clock });
     this.otherHomes = services.otherHomes;
   }
 
@@ -110,19 +110,19 @@ export class Joined implements NetworkNeighbours, Part {
     return this.services.erasures;
   }
 
-  get waitingIds(): WaitingIds {
+  get waitingIds(): MissingItemExplainer {
     return this.services.waitingIds;
   }
 
-  get bundles(): Bundles {
+  get bundles(): BundleService {
     return this.services.bundles.commands;
   }
 
-  get served(): HomeGate {
+  get served(): AccountHomeGate {
     return this.detour.guide;
   }
 
-  get outsideCopies(): OutsideCopies {
+  get outsideCopies(): OutsideCopyEraser {
     return this.services.placement.outsideCopies;
   }
 
@@ -146,19 +146,19 @@ export class Joined implements NetworkNeighbours, Part {
     };
   }
 
-  nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
+  nodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]> {
     return this.services.fit.calls.nodesWith(needs, signal);
   }
 
-  async namesOfNodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
+  async namesOfNodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]> {
     return [...new Set((await this.nodesWith(needs, signal)).map((peer) => this.network.peers.nameOf(peer)))].sort();
   }
 
-  seekTools(account: string, needs: readonly Need[]): Promise<void> {
+  seekTools(account: string, needs: readonly RunRequirement[]): Promise<void> {
     return this.services.fit.moves.seek(account, needs);
   }
 
-  async prefer(account: string, node?: string): Promise<Preference> {
+  async prefer(account: string, node?: string): Promise<HomeNodePreference> {
     const { directory, peers } = this.network;
     const self = this.deps.core.key.peerId;
     const preferred = await directory.prefer(account, node);
@@ -188,7 +188,7 @@ export class Joined implements NetworkNeighbours, Part {
     return this.network.peers.isUpgraded(this.network.registration.coordinatorVersion);
   }
 
-  get fetched(): FetchCounts {
+  get fetched(): BlobFetchCounts {
     return this.network.lanes.fetched;
   }
 
@@ -207,7 +207,7 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   /** Returns a snapshot of the libp2p adapter's state, for the node's status page. */
-  facts(): NetworkFacts {
+  facts(): NetworkSnapshot {
     const { network } = this;
     return {
       name: this.deps.record.network,
@@ -235,27 +235,33 @@ export class Joined implements NetworkNeighbours, Part {
       waitingFor: (account) =>
         this.services.waiting
           .of(account)
-          .map((waiting) => ({ name: waiting.name, changes: waiting.changes, what: describeWaiting(waiting) })),
+          .map((waiting) => ({ name: waiting.name, changes: waiting.changes, what: describeStrandedChanges(waiting) })),
     };
   }
 
-  figures(): NetworkFigures {
+  figures(): MemberNetworkStats {
     const { host, members } = this.network;
     const credentialExpiresAt = members.get(host.peerId)?.credential.expiresAt;
     return { host: host.figures?.(), sent: this.blobReplicator.sent(), credentialExpiresAt };
   }
 
-  readonly mayDelete: OtherJudge = (blobs, holder, signal) =>
-    within(this.deps.core.runtime.clock, LIMITS.deletion.deadlineMs, signal, (limit) =>
-      askMayDelete({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
+  readonly mayDelete: RemoteDeletionCheck = (blobs, holder, signal) =>
+    within(this.deps.core.runtime.clock, PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
+      queryDeletableBlobs({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );
 
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
     const { lanes: lane, peers: holders } = this.network;
-    return isHeldElsewhere({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
+    return isBlobHeldByAnyPeer({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
   }
 
-  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string, size?: number): Promise<void> {
+  bringBlob(
+    blob: string,
+    signal: AbortSignal,
+    onComing?: IncomingBlobCallback,
+    from?: string,
+    size?: number,
+  ): Promise<void> {
     const { lanes, peers } = this.network;
     const known = from === undefined ? [] : [{ peer: from, addresses: peers.status(from)?.addresses ?? [] }];
     return lanes.fetch(blob, signal, onComing, undefined, known, size);

@@ -1,24 +1,24 @@
 /** Registers the node's readiness and metrics sources with the monitor. Called by node.ts before the services start. */
-import { declareBackups } from '../../protocol/ops/monitor/backups.js';
-import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
+import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
+import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
-import type { NodeFacts } from '../../protocol/ops/monitor/readiness.js';
-import type { Current, NetworkShutdown, NetworkStatus } from '../network/neighbours.js';
-import { declareJobs } from '../status/job-metrics.js';
-import { declareNetwork, type NetworkSources } from '../status/network-metrics.js';
+import type { NodeReadinessInputs } from '../../protocol/ops/monitor/readiness.js';
+import type { NetworkClientRef, NetworkShutdownControl, NetworkStatus } from '../network/network-client.js';
+import { registerJobMetrics } from '../status/job-metrics.js';
+import { type NetworkMetricSources, registerNetworkMetrics } from '../status/network-metrics.js';
 import type { NodeCore } from './core.js';
-import type { Domain } from './services.js';
+import type { DomainServices } from './services.js';
 
-export interface WatchedNode {
+export interface NodeMetricsSources {
   core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'lifecycle'> & {
-    neighbours: Current<NetworkStatus & NetworkShutdown>;
+    neighbours: NetworkClientRef<NetworkStatus & NetworkShutdownControl>;
   };
-  domain: Pick<Domain, 'jobs' | 'scrub' | 'deletion'>;
-  replication: NetworkSources['replication'];
-  drain: { readonly state: NodeFacts['drain'] };
+  domain: Pick<DomainServices, 'jobs' | 'scrub' | 'deletion'>;
+  replication: NetworkMetricSources['replication'];
+  drain: { readonly state: NodeReadinessInputs['drain'] };
 }
 
-export function watchNode(monitor: Monitor, { core, domain, replication, drain }: WatchedNode): void {
+export function registerNodeMetrics(monitor: Monitor, { core, domain, replication, drain }: NodeMetricsSources): void {
   const { options, folder, log, blobs, neighbours } = core;
   const { jobs, scrub, deletion } = domain;
   const roomBytes = () => {
@@ -38,14 +38,14 @@ export function watchNode(monitor: Monitor, { core, domain, replication, drain }
   if (metrics === undefined) return;
   const shared = options['storage.sharedFolder'];
   const folders = { data: folder.path, ...(shared === null ? {} : { shared }) };
-  core.lifecycle.add('disk metrics', declareDisk(metrics, { folders, blobs: () => blobs, scrub, deletion }));
-  declareBackups(metrics, folder.path);
-  declareJobs(metrics, {
+  core.lifecycle.add('disk metrics', registerDiskMetrics(metrics, { folders, blobs: () => blobs, scrub, deletion }));
+  registerBackupMetrics(metrics, folder.path);
+  registerJobMetrics(metrics, {
     ...jobs.watched,
     log,
     isLocked: () => jobs.isLocked,
     queueMax: () => options['jobs.queueMax'],
     clock: core.runtime.clock,
   });
-  declareNetwork(metrics, { neighbours, replication });
+  registerNetworkMetrics(metrics, { neighbours, replication });
 }

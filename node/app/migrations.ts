@@ -1,34 +1,38 @@
-/** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+/** The migrations of a node's data folder, oldest first. What each format holds is in docs/operate/upgrading.md. */
 
-import { FORKED } from '../../protocol/account/kinds/invocation.js';
+import { FORKED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
 import type { StoredRecord } from '../../protocol/account/patch.js';
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
-import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
+import { readExternalBlobFolders } from '../../protocol/blobs/shared-folder.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
-import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
-import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
-import { asFarAsKnown } from '../../protocol/log/merge.js';
-import { below, LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { dropAccountIndexes, findLogDowngradeBlockers, indexAccounts } from '../../protocol/log/format-2.js';
+import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
+import { toPartialPlainRecord } from '../../protocol/log/merge.js';
+import { keyRangeUnder, LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
+import {
+  collectDowngradeBlockers,
+  type Migration,
+  type MigrationStep,
+} from '../../protocol/runtime/store/migrations/migration.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { institutionLogId, standaloneLogId } from '../../protocol/trust/institution.js';
-import { exportRows } from '../accounts/institution/rights-migration.js';
+import { exportLegacyRightsRows } from '../accounts/institution/rights-migration.js';
 import { JOB_NAMESPACES } from '../jobs/namespaces.js';
-import type { JobNote } from '../jobs/queue/queue.js';
+import type { JobQueueRecord } from '../jobs/queue/queue.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import { readNetworkRecord } from '../network/network-record.js';
-import { placementObstacles } from '../network/placement/undo.js';
-import { BlobTable } from '../network/replication/blob-table.js';
-import { depositObstacles } from '../peers/deposits.js';
+import { findNodeRuleDowngradeBlockers } from '../network/placement/undo.js';
+import { LedgerBlobTable } from '../network/replication/blob-table.js';
+import { findDepositDowngradeBlockers } from '../peers/deposits.js';
 
-function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>): Step {
+function ledgerStep(doing: string, change: (table: LedgerBlobTable) => Promise<void>): MigrationStep {
   return {
     doing,
     async run({ store, progress }) {
       progress(0, 1);
-      await change(new BlobTable(store));
+      await change(new LedgerBlobTable(store));
       progress(1, 1);
     },
   };
@@ -43,7 +47,7 @@ async function unfinishedJobs(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(JOB_NAMESPACES.queue)) jobs += 1;
   if (jobs === 0) return [];
   return [
-    `it has ${counted(jobs, 'unfinished job')} (start the node, let its jobs finish or cancel them, and stop it)`,
+    `it has ${pluralise(jobs, 'unfinished job')} (start the node, let its jobs finish or cancel them, and stop it)`,
   ];
 }
 
@@ -62,19 +66,22 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
 async function jobsWithReferences(store: Store): Promise<string[]> {
   let jobs = 0;
   for await (const [, bytes] of store.iterate(JOB_NAMESPACES.queue)) {
-    const note = readJson<JobNote>(bytes);
+    const note = readJson<JobQueueRecord>(bytes);
     const record = readJson<StoredRecord>(await store.get(LOG_NAMESPACE.record, `${note?.account}/job/${note?.job}`));
-    const references = record && asFarAsKnown(record).references;
+    const references = record && toPartialPlainRecord(record).references;
     if (Array.isArray(references) && references.length > 0) jobs += 1;
   }
   if (jobs === 0) return [];
   return [
-    `it has ${counted(jobs, 'unfinished job')} whose reference data the older version would not check (start the node, let the jobs finish or cancel them, and stop it)`,
+    `it has ${pluralise(jobs, 'unfinished job')} whose reference data the older version would not check (start the node, let the jobs finish or cancel them, and stop it)`,
   ];
 }
 
 async function forkedInvocations(store: Store): Promise<string[]> {
-  for await (const _ of store.iterate(LOG_NAMESPACE.listed, below(`${FORKED}/invocation`))) {
+  for await (const _ of store.iterate(
+    LOG_NAMESPACE.listed,
+    keyRangeUnder(`${FORKED_INVOCATIONS_INDEX_KEY}/invocation`),
+  )) {
     return [
       'a workflow run with data-dependent steps was resumed on another home node, and 0.2.0 would not find the jobs of those steps',
     ];
@@ -86,12 +93,12 @@ async function forkedInvocations(store: Store): Promise<string[]> {
 const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
   jobsWithReferences,
   forkedInvocations,
-  placementObstacles,
-  libraryObstacles,
-  depositObstacles,
+  findNodeRuleDowngradeBlockers,
+  findLibraryDowngradeBlockers,
+  findDepositDowngradeBlockers,
 ];
 
-const checkInstitutionLogs: Step = {
+const checkInstitutionLogs: MigrationStep = {
   doing: "checking the institutions' logs",
   async run(deps) {
     const coordinator = (await readNetworkRecord(deps.store))?.coordinator;
@@ -100,13 +107,17 @@ const checkInstitutionLogs: Step = {
   },
 };
 
-const exportRights: Step = {
+const exportRights: MigrationStep = {
   doing: 'exporting roles, groups and quotas',
   async run({ store, folder }) {
     const { peerId } = DataFolder.open(folder.path, 'node').info;
     const name = (await readNetworkRecord(store))?.name;
     // A node that has not started since it joined still has its roles, groups and quotas in the standalone log.
-    await exportRows(store, [...(name === undefined ? [] : [institutionLogId(name)]), standaloneLogId(peerId)], peerId);
+    await exportLegacyRightsRows(
+      store,
+      [...(name === undefined ? [] : [institutionLogId(name)]), standaloneLogId(peerId)],
+      peerId,
+    );
   },
 };
 
@@ -121,13 +132,13 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
       ledgerStep('converting the replication ledger to the older format', (table) => table.giveBack()),
     ],
     filesAway: async (folder) =>
-      (await sharedPlaces(folder.path)).map(
+      (await readExternalBlobFolders(folder.path)).map(
         (place) => `its files are in ${place} (remove storage.sharedFolder, start the node once, and stop it)`,
       ),
     obstacles: async (store) => [
       ...(await unfinishedJobs(store)),
       ...(await unfinishedChanges(store)),
-      ...(await logObstacles(store)),
+      ...(await findLogDowngradeBlockers(store)),
     ],
   },
   {
@@ -136,6 +147,6 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
     forward: [checkInstitutionLogs, indexAccounts],
     back: [exportRights],
     filesAway: async () => [],
-    obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),
+    obstacles: (store) => collectDowngradeBlockers(store, FORMAT_3_OBSTACLES),
   },
 ];

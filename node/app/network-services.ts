@@ -8,17 +8,17 @@ import type { ApiServer } from '../api/server.js';
 import type { JobManager } from '../jobs/manager.js';
 import { Drain } from '../network/drain/drain.js';
 import type { DrainGate } from '../network/drain/gate.js';
-import { untilQuiet } from '../network/drain/quiet.js';
+import { waitUntilPagesStopPolling } from '../network/drain/quiet.js';
 import { ReceiptFile } from '../network/drain/receipt-file.js';
 import type { NetworkRecord } from '../network/network-record.js';
 import { Ledger } from '../network/replication/ledger.js';
-import { Replication } from '../network/replication/replication.js';
-import { SecondHolder } from '../network/replication/second-holder.js';
+import { DurabilityTracker } from '../network/replication/replication.js';
+import { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
 import type { NodeCore } from './core.js';
-import type { NodeErasure } from './erasure.js';
-import type { JoinedDeps } from './member-peers.js';
-import type { Domain } from './services.js';
-import type { Site } from './site.js';
+import type { NodeErasureServices } from './erasure.js';
+import type { MemberServicesDeps } from './member-peers.js';
+import type { DomainServices } from './services.js';
+import type { HttpServerState } from './site.js';
 
 export function createReplication(core: NodeCore, uploadsLeft: () => JobManager['uploadsLeft']) {
   const { options, live, lifecycle, store, log, blobs, neighbours } = core;
@@ -26,7 +26,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   const ledger = lifecycle.add('ledger', new Ledger({ store, clock }, { storeId: core.info.storeId }));
   const replication = lifecycle.add(
     'replication',
-    new Replication(
+    new DurabilityTracker(
       {
         log,
         ledger,
@@ -45,7 +45,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   );
   const secondHolder = lifecycle.add(
     'second holder',
-    new SecondHolder(
+    new WriteConfirmationWaiter(
       { log, ledger, mayPlace: (account, peer) => core.placement.mayPlace(account, peer), clock },
       live.follow(() => ({ waitMs: options['replication.waitSeconds'] * 1000 })),
     ),
@@ -53,7 +53,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   return { ledger, replication, secondHolder };
 }
 
-export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'lastPolledAt'>): Promise<Drain> {
+export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<HttpServerState, 'lastPolledAt'>): Promise<Drain> {
   const { options, live, folder, store, neighbours } = core;
   const { clock, random, logger } = core.runtime;
   return Drain.open(
@@ -64,7 +64,7 @@ export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'last
       onReturn: () => ledger.forgetCopies(),
       quiet: (signal) => {
         const lastProxiedAt = () => core.neighbours.now.detour?.routes?.lastProxiedAt ?? -Infinity;
-        return untilQuiet(
+        return waitUntilPagesStopPolling(
           { clock, lastPolledAt: () => Math.max(site.lastPolledAt ?? -Infinity, lastProxiedAt()) },
           signal,
         );
@@ -80,23 +80,23 @@ export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'last
 /** The services of a node that its HTTP, libp2p and control adapters are built on. */
 export interface NodeServices {
   core: NodeCore;
-  domain: Domain;
+  domain: DomainServices;
   ledger: Ledger;
-  replication: Replication;
-  secondHolder: SecondHolder;
+  replication: DurabilityTracker;
+  secondHolder: WriteConfirmationWaiter;
   gate: DrainGate;
   drain: Drain;
-  erasure: NodeErasure;
+  erasure: NodeErasureServices;
 }
 
 interface MemberDeps {
   identity: { name: string };
   api: Pick<ApiServer, 'httpServer'>;
-  onClone: JoinedDeps['onClone'];
+  onClone: MemberServicesDeps['onClone'];
 }
 
 /** Starts the network client, when a member starts or a running node joins. */
-export async function startMember(
+export async function startMemberNetworkClient(
   services: NodeServices,
   { identity, api, onClone }: MemberDeps,
   record: NetworkRecord,
@@ -110,8 +110,8 @@ export async function startMember(
   identity.name = record.name;
   await core.institutions.join();
   // Imported lazily, so that a standalone node starts faster and uses less memory without libp2p.
-  const { Joined } = await import('./member.js');
-  const member = await Joined.create({
+  const { MemberNetworkClient } = await import('./member.js');
+  const member = await MemberNetworkClient.create({
     core,
     domain,
     record,

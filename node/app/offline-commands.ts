@@ -1,17 +1,22 @@
 /** Builds the user commands that work on the data folder of a stopped node. */
 
-import { PasswordLinks } from '../accounts/auth/password-links.js';
+import { PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { Mail } from '../accounts/mail/mail.js';
-import { type UserAdminCommands, userAdminCommands } from '../commands/user-admin.js';
-import { type LinkCommands, linkCommands, type UserCommands, userCommands } from '../commands/users.js';
+import { createUserAdminHandlers, type UserAdminCommands } from '../commands/user-admin.js';
+import {
+  createPasswordLinkHandlers,
+  createUserCommandHandlers,
+  type PasswordLinkCommands,
+  type UserCommands,
+} from '../commands/users.js';
 import type { NodeCore } from './core.js';
 
-export function offlineCommands(core: NodeCore): UserCommands & LinkCommands & UserAdminCommands {
+export function createOfflineUserCommands(core: NodeCore): UserCommands & PasswordLinkCommands & UserAdminCommands {
   const { options, accounts, leases, key, membership } = core;
   const { clock, logger } = core.runtime;
   const own =
     options.publicUrl === null || options.publicUrl === 'listen' ? `http://${options.listen}` : options.publicUrl;
-  const passwords = new PasswordLinks({
+  const passwords = new PasswordResetLinks({
     accounts,
     leases,
     signer: key,
@@ -23,8 +28,8 @@ export function offlineCommands(core: NodeCore): UserCommands & LinkCommands & U
     url: () => membership.record?.networkUrl ?? own,
   });
   return {
-    ...userCommands(accounts),
-    ...linkCommands(accounts, passwords),
-    ...userAdminCommands({ accounts, mayHaveMoved: membership.record !== undefined }),
+    ...createUserCommandHandlers(accounts),
+    ...createPasswordLinkHandlers(accounts, passwords),
+    ...createUserAdminHandlers({ accounts, mayHaveMoved: membership.record !== undefined }),
   };
 }

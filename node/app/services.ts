@@ -3,37 +3,37 @@
  * root (node.ts). The services get `core.guests` as their leases, so that failed-over accounts work like any other.
  */
 
-import type { Need } from '../../protocol/account/needs.js';
+import type { RunRequirement } from '../../protocol/account/needs.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
-import { Tickets } from '../accounts/auth/tickets.js';
-import { UserPlacement } from '../commands/user-placement.js';
+import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
+import { UserPlacementService } from '../commands/user-placement.js';
 import { GenomeBuilds } from '../data/datasets/genome-builds.js';
 import { Libraries } from '../data/libraries/libraries.js';
 import { Pages } from '../data/pages/pages.js';
 import { Tours } from '../data/tours/tours.js';
 import { SavedVisualizations } from '../data/visualizations/saved.js';
-import { ownVisualizationFolders, Visualizations } from '../data/visualizations/visualizations.js';
-import type { JobNotices } from '../jobs/notices.js';
+import { getVisualizationFolders, Visualizations } from '../data/visualizations/visualizations.js';
+import type { JobEmailNotifier } from '../jobs/notices.js';
 import { ToolRequests } from '../jobs/submit/tool-requests.js';
 import type { Ledger } from '../network/replication/ledger.js';
 import { Invocations } from '../workflows/invocations/invocations.js';
-import { definitionOf } from '../workflows/versions.js';
+import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createAccountServices } from './account-services.js';
 import type { NodeCore } from './core.js';
 import {
-  type BringBlob,
+  createBlobMaintenance,
   createHistoryServices,
-  createLibraryKeeper,
-  createMaintenance,
-  createSharing,
+  createLibraryMaintenance,
+  createSharingDeps,
+  type FetchAccountBlob,
 } from './data-services.js';
 import { createJobManager, createJobServices } from './job-services.js';
-import { keepDomainLive } from './live-options.js';
+import { registerOptionChangeHandlers } from './live-options.js';
 import { createToolServices } from './tool-services.js';
-import { usageOf } from './usage.js';
+import { createUsageTables } from './usage.js';
 
-export interface DomainDeps {
+export interface DomainServicesDeps {
   core: NodeCore;
   ledger: Ledger;
   /** Returns the URL at which browsers reach this Galaxy. */
@@ -42,21 +42,21 @@ export interface DomainDeps {
   isDeletionPaused: () => boolean;
 }
 
-export type Domain = Awaited<ReturnType<typeof createDomain>>;
+export type DomainServices = Awaited<ReturnType<typeof createDomainServices>>;
 
 /** Builds the node's domain services, and adds them to the core's lifecycle in start order. */
-export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: DomainDeps) {
+export async function createDomainServices({ core, ledger, siteUrl, isDeletionPaused }: DomainServicesDeps) {
   const { ids, log, blobs, accounts, lifecycle, neighbours } = core;
   const { clock, logger } = core.runtime;
-  const bringBlob: BringBlob = (_account, blob, signal, onComing, size) =>
+  const bringBlob: FetchAccountBlob = (_account, blob, signal, onComing, size) =>
     neighbours.now.bringBlob(blob, signal, onComing, undefined, size);
 
   // The usage tables stop after the jobs, so that they read the jobs' last entries.
-  const usage = lifecycle.add('usage tables', usageOf(core));
+  const usage = lifecycle.add('usage tables', createUsageTables(core));
   const tools = await createToolServices(core);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const jobs = await createJobManager(core, tools);
-  const notices = (): JobNotices => accountServices.notices;
+  const notices = (): JobEmailNotifier => accountServices.notices;
   const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
     jobs,
     bringBlob,
@@ -64,12 +64,12 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   });
   const { openId, ...accountServices } = await createAccountServices(core, siteUrl);
   const { mail, notifications } = accountServices;
-  const maintenance = createMaintenance(core, { ledger, jobs, isDeletionPaused });
-  const sharing = createSharing(core);
+  const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
+  const sharing = createSharingDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
-  lifecycle.add('libraries', createLibraryKeeper(core, sharing.libraryHost, isDeletionPaused));
+  lifecycle.add('libraries', createLibraryMaintenance(core, sharing.libraryHost, isDeletionPaused));
   const site = await createSiteServices(core);
-  keepDomainLive(core, { jobs, mail, openId, toolbox, tours: site.tours });
+  registerOptionChangeHandlers(core, { jobs, mail, openId, toolbox, tours: site.tours });
 
   return {
     usage,
@@ -93,12 +93,13 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     ...site,
     audit: core.audit,
     homes: neighbours.homes,
-    seekTools: (account: string, needs: readonly Need[]) => neighbours.now.seekTools(account, needs),
-    namesOfNodesWith: (needs: readonly Need[], signal: AbortSignal) => neighbours.now.namesOfNodesWith(needs, signal),
+    seekTools: (account: string, needs: readonly RunRequirement[]) => neighbours.now.seekTools(account, needs),
+    namesOfNodesWith: (needs: readonly RunRequirement[], signal: AbortSignal) =>
+      neighbours.now.namesOfNodesWith(needs, signal),
     toolRequests: new ToolRequests({ log, ids, clock }),
-    invocations: new Invocations({ log, ids, clock, definition: definitionOf }),
+    invocations: new Invocations({ log, ids, clock, definition: loadWorkflowDefinition }),
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),
-    userPlacement: new UserPlacement({
+    userPlacement: new UserPlacementService({
       policy: core.placement,
       signer: core.key,
       accounts,
@@ -122,13 +123,13 @@ async function createSiteServices(core: NodeCore) {
   const { clock, logger } = core.runtime;
   const tickets = lifecycle.add(
     'tickets',
-    new Tickets({ store, clock, peerId: key.peerId, coordinator: () => membership.record?.coordinator }),
+    new SignInTicketRedeemer({ store, clock, peerId: key.peerId, coordinator: () => membership.record?.coordinator }),
   );
   const visualizations = lifecycle.add(
     'visualisations',
     new Visualizations(
       { clock, log: logger },
-      { folders: ownVisualizationFolders(options.dataFolder), ...(core.runtime.visualizations ? {} : { pins: [] }) },
+      { folders: getVisualizationFolders(options.dataFolder), ...(core.runtime.visualizations ? {} : { pins: [] }) },
     ),
   );
   const tours = new Tours(

@@ -1,17 +1,17 @@
 /** The state of a node's HTTP server, shared with the services that are built before the server. */
 
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { waited } from '../../protocol/runtime/waiting/waited.js';
-import type { OnRequest } from '../api/http/requests-under-way.js';
-import type { Current, NetworkAccounts, NetworkRouting } from '../network/neighbours.js';
+import { waited } from '../../protocol/runtime/waiting/deferred.js';
+import type { OnRequest } from '../api/http/active-requests.js';
+import type { NetworkAccountsClient, NetworkClientRef, NetworkRouting } from '../network/network-client.js';
 import type { NodeOptions } from '../options.js';
 
 interface HttpServerStateDeps {
-  neighbours: Current<NetworkAccounts & NetworkRouting>;
+  neighbours: NetworkClientRef<NetworkAccountsClient & NetworkRouting>;
   clock: Clock;
 }
 
-export class Site {
+export class HttpServerState {
   /** `opening.ended` resolves when the node starts to serve requests. */
   readonly opening = waited();
   /** The URL that the HTTP server listens on. Empty until the server has started. */

@@ -1,17 +1,17 @@
 /** Builds the status reports that the API and the control socket share. Called by node.ts. */
 
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
-import { whyNotAtStandby } from '../../protocol/placement/verdict.js';
+import { findStandbyRuleViolation } from '../../protocol/placement/decisions.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
-import { leftHere } from '../network/away/absence.js';
-import { canStopCommand, leftText } from '../network/away/command.js';
-import { NodeStatus } from '../status/node-status.js';
-import { Overview } from '../status/overview.js';
-import { UserCopies } from '../status/user-copies.js';
+import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
+import { countUnreplicatedWork } from '../network/away/absence.js';
+import { canStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
+import { NodeStatusReporter } from '../status/node-status.js';
+import { AdminOverview } from '../status/overview.js';
+import { DataLocationDescriber } from '../status/user-copies.js';
 import type { NodeServices } from './network-services.js';
 
-export function createReports(
+export function createStatusReports(
   { core, domain, replication, secondHolder, drain }: NodeServices,
   monitor: Monitor,
   url: () => string,
@@ -20,7 +20,7 @@ export function createReports(
   const { clock } = core.runtime;
   const { toolbox, jobs } = domain;
   const identity = { name: membership.record?.name ?? options.name, peerId: key.peerId };
-  const status = new NodeStatus({
+  const status = new NodeStatusReporter({
     clock,
     identity,
     version: packageVersion(),
@@ -36,7 +36,7 @@ export function createReports(
     isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
     drain: () => drain.status(),
   });
-  const userCopies = new UserCopies({
+  const userCopies = new DataLocationDescriber({
     identity,
     networkName: () => membership.record?.network,
     isHome: (account) => core.guests.current(account) !== undefined,
@@ -55,10 +55,10 @@ export function createReports(
     leaving: () => neighbours.now.leaving,
     drainState: () => drain.state,
   });
-  const overview = new Overview({
+  const overview = new AdminOverview({
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,
-    onlyHere: () => leftText(leftHere(localData)),
+    onlyHere: () => describeUnreplicatedWork(countUnreplicatedWork(localData)),
     facts: () => ({
       unready: monitor.readiness().reasons.map(({ code }) => code),
       roomBytes: blobs.room(),
@@ -69,7 +69,7 @@ export function createReports(
       excludedSites: neighbours.now
         .facts()
         ?.coordinatorSites?.filter(
-          (site) => whyNotAtStandby(core.placement.factsOf(core.placement.ownUsers), site) !== undefined,
+          (site) => findStandbyRuleViolation(core.placement.factsOf(core.placement.ownUsers), site) !== undefined,
         ),
     }),
     options,
@@ -82,7 +82,7 @@ export function createReports(
     network: membership.record?.network,
     toolProblems: toolbox.problems().length,
     isolationWarning:
-      jobs.isolationProblem && `${notIsolatedText(jobs.isolationProblem)} ${jobs.isolationProblem.remedy}`,
+      jobs.isolationProblem && `${formatIsolationWarning(jobs.isolationProblem)} ${jobs.isolationProblem.remedy}`,
     metricsUrl: monitor.metricsUrl,
   });
   return { identity, status, canStop, overview, userCopies, describe };

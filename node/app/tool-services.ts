@@ -2,14 +2,14 @@
 
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
-import { HeldBundles } from '../network/bundles/held.js';
-import type { LocalTools } from '../network/bundles/local-tools.js';
-import { Capabilities } from '../toolbox/capabilities.js';
+import { LocalBundleStore } from '../network/bundles/held.js';
+import type { LocalToolboxAccess } from '../network/bundles/local-tools.js';
+import { ToolCapabilities } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
 import { ReferenceData } from '../toolbox/data-tables/reference-data.js';
-import { CondaCreator, needsEnvironment } from '../toolbox/requirements/conda-create.js';
-import { jobPath } from '../toolbox/requirements/job-path.js';
-import { condaFolder, createPrograms } from '../toolbox/requirements/programs.js';
+import { CondaCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
+import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
+import { condaFolder, createRequirementResolver } from '../toolbox/requirements/programs.js';
 import { ShedService } from '../toolbox/shed/shed-service.js';
 import type { Tool } from '../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
@@ -24,8 +24,8 @@ export async function createToolServices(core: NodeCore) {
   const { options, live, lifecycle, folder, key, store, ids, log, accounts } = core;
   const { clock, logger } = core.runtime;
   const datatypes = createDatatypes();
-  const machine = { path: jobPath(), environment: process.env, dataFolder: folder.path };
-  const { programs, stock } = createPrograms({ clock, log: logger }, options, machine);
+  const machine = { path: getJobSearchPath(), environment: process.env, dataFolder: folder.path };
+  const { programs, stock } = createRequirementResolver({ clock, log: logger }, options, machine);
   lifecycle.add('images and environments', stock);
   const toolbox = await createToolbox(
     {
@@ -60,14 +60,14 @@ export async function createToolServices(core: NodeCore) {
   );
   const capabilities = lifecycle.add(
     'capabilities',
-    new Capabilities({ toolbox, tables, references, clock, log: logger }),
+    new ToolCapabilities({ toolbox, tables, references, clock, log: logger }),
   );
   const conda = new CondaCreator(
     { clock, random: core.runtime.random },
     { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
   );
   const createProgramsOf = async (tools: readonly Tool[], signal: AbortSignal) => {
-    const lacking = tools.filter((tool) => needsEnvironment(tool, programs));
+    const lacking = tools.filter((tool) => needsCondaEnvironment(tool, programs));
     const outcomes = await conda.provide(lacking, { signal, say: () => {} });
     await stock.look();
     return outcomes;
@@ -100,8 +100,11 @@ export async function createToolServices(core: NodeCore) {
       folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed),
     },
   );
-  const heldBundles = lifecycle.add('bundles', new HeldBundles({ store, log: logger }, { dataFolder: folder.path }));
-  const localTools: LocalTools = {
+  const heldBundles = lifecycle.add(
+    'bundles',
+    new LocalBundleStore({ store, log: logger }, { dataFolder: folder.path }),
+  );
+  const localTools: LocalToolboxAccess = {
     datatypes,
     toolbox,
     tables,

@@ -1,11 +1,11 @@
 /**
  * Builds a node's usage tables, which cover the jobs and data created on it. A member uses the network's key for them.
  */
-import { KEY_PURPOSE } from '../../protocol/ops/usage/rows.js';
+import { PSEUDONYM_KEY_LABEL } from '../../protocol/ops/usage/rows.js';
 import { Usage } from '../../protocol/ops/usage/usage.js';
 import type { NodeCore } from './core.js';
 
-export function usageOf({
+export function createUsageTables({
   options,
   runtime,
   folder,
@@ -21,11 +21,15 @@ export function usageOf({
 }: NodeCore): Usage {
   return new Usage(
     {
-      ...{ folder, clock: runtime.clock, random: runtime.random, logger: runtime.logger, self: key.peerId },
+      folder,
+      clock: runtime.clock,
+      random: runtime.random,
+      logger: runtime.logger,
+      self: key.peerId,
       // The log read position is never sent to peers, so saving it must not advance the lineage.
       store: { ...lineage.uncounted, iterate: store.iterate },
       log: () => log,
-      key: () => keyRing.keyFor(KEY_PURPOSE),
+      key: () => keyRing.keyFor(PSEUDONYM_KEY_LABEL),
       storeId: () => info.storeId,
       erasures: () => tombstones.size + evicted.count,
       nameOf: (peer) => (peer === key.peerId ? (membership.record?.name ?? options.name) : undefined),

@@ -4,7 +4,7 @@ import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { idsIn } from '../accounts/audit-entries.js';
+import { extractEntityIds } from '../accounts/audit-entries.js';
 import { AUDIT_TYPES, type AuditLog, type AuditRecord } from '../accounts/audit-log.js';
 import { commandErrors, parseArguments } from './users.js';
 
@@ -84,7 +84,7 @@ async function report({ audit, accounts, log }: AuditCommandDeps, args: unknown)
   const found = await audit.find({ limit: limit + 1, types, id, since, beforeSeq });
   const events = found.slice(0, limit).reverse();
   const users: AuditReport['users'] = {};
-  for (const account of new Set(events.flatMap(({ actor, owner }) => idsIn([actor, owner])))) {
+  for (const account of new Set(events.flatMap(({ actor, owner }) => extractEntityIds([actor, owner])))) {
     const record = await log.census.recordOf(await log.census.of(account));
     if (record?.email && !record.purged) users[account] = record.email;
   }
@@ -92,7 +92,8 @@ async function report({ audit, accounts, log }: AuditCommandDeps, args: unknown)
 }
 
 async function idOf(accounts: AuditCommandDeps['accounts'], login: string): Promise<string> {
-  const id = idsIn(login)[0] ?? (await accounts.heldByLogin(login)) ?? (await accounts.byLogin(login))?.account;
+  const id =
+    extractEntityIds(login)[0] ?? (await accounts.heldByLogin(login)) ?? (await accounts.byLogin(login))?.account;
   if (id === undefined) throw commandErrors('no-user', { login });
   return id;
 }

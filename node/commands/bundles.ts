@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { nameSchema } from '../../protocol/trust/credential.js';
-import type { Bundles } from '../network/bundles/bundles.js';
+import type { BundleService } from '../network/bundles/bundles.js';
 import { bundleErrors } from '../network/bundles/errors.js';
 import { commandErrors, parseArguments } from './users.js';
 
@@ -34,7 +34,7 @@ function selection(given: string[], all: boolean): string[] | 'all' {
 }
 
 /** Creates the handlers of the `bundle` commands. `current` returns undefined while the node is standalone. */
-export function bundleCommands(current: () => Bundles | undefined): Record<string, ControlHandler> {
+export function createBundleHandlers(current: () => BundleService | undefined): Record<string, ControlHandler> {
   const bundles = () => {
     const found = current();
     if (found === undefined) throw bundleErrors('alone');

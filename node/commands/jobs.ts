@@ -1,12 +1,12 @@
 /** Handler of `galaxy-node job explain`, which reports a job's state, destination and routing decisions. */
 import { z } from 'zod';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
-import { counted, inTime } from '../../protocol/runtime/text/amounts.js';
-import { isUpload, type JobState, jobState } from '../data/datasets/job-state.js';
-import type { Destination } from '../jobs/destination.js';
+import { formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { getJobState, isUploadJob, type JobState } from '../data/datasets/job-state.js';
+import type { JobDestination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
 import type { JobManager } from '../jobs/manager.js';
-import type { Route } from '../jobs/routing/routing.js';
+import type { JobRoutingResult } from '../jobs/routing/routing.js';
 import { parseArguments } from './users.js';
 
 export interface JobExplanation extends Record<string, unknown> {
@@ -17,7 +17,7 @@ export interface JobExplanation extends Record<string, unknown> {
   reason: string;
   attempts: JobRecord['attempts'];
   /** The job's route under this node's loaded rules. Null for an upload, which runs on the node that has the file. */
-  route: Route | null;
+  route: JobRoutingResult | null;
   /** Reasons why an unfinished job was or was not offloaded to another node. */
   lending: string[];
   text: string[];
@@ -25,7 +25,7 @@ export interface JobExplanation extends Record<string, unknown> {
 
 const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be the id of a job: 16 hex digits') });
 
-export function jobCommands(deps: {
+export function createJobCommandHandlers(deps: {
   jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
   viewWith(job: string): Promise<AccountView | undefined>;
 }) {
@@ -37,9 +37,9 @@ export function jobCommands(deps: {
       if (view === undefined || record === undefined) throw jobErrors('not-found', { job });
       const local = deps.jobs.local(job);
       const { tool, toolVersion, attempts, outcome } = record;
-      const state = jobState(record, local);
+      const state = getJobState(record, local);
       const reason = outcome?.message ?? local?.reason ?? '';
-      const route = isUpload(record) ? null : deps.jobs.routeOf(view, record);
+      const route = isUploadJob(record) ? null : deps.jobs.routeOf(view, record);
       const lending = deps.jobs.lendingOf(job);
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
@@ -65,19 +65,19 @@ function formatResourcesUsed({
 }: Record<string, unknown>): string[] {
   if (typeof cores !== 'number') return [];
   return [
-    `The job ran${environment === undefined ? '' : ` in ${environment}`} with ${counted(cores, 'core')} and ${memory} MB.`,
+    `The job ran${environment === undefined ? '' : ` in ${environment}`} with ${pluralise(cores, 'core')} and ${memory} MB.`,
   ];
 }
 
-function routeText(route: Route, hasEnded: boolean): string[] {
+function routeText(route: JobRoutingResult, hasEnded: boolean): string[] {
   const steps = [hasEnded ? 'Routing under the current rules:' : 'Routing:', ...route.steps.map((step) => `  ${step}`)];
   return route.is === 'placed' ? [...steps, destinationText(route.destination)] : steps;
 }
 
-function destinationText({ environment, runner, cores, memoryMb, gpus, walltimeMs }: Destination): string {
-  const parts = [counted(cores, 'core')];
+function destinationText({ environment, runner, cores, memoryMb, gpus, walltimeMs }: JobDestination): string {
+  const parts = [pluralise(cores, 'core')];
   if (memoryMb !== null) parts.push(`${Math.ceil(memoryMb)} MB`);
-  if (gpus > 0) parts.push(counted(gpus, 'GPU'));
-  if (walltimeMs !== null) parts.push(`${inTime(walltimeMs)} at most`);
+  if (gpus > 0) parts.push(pluralise(gpus, 'GPU'));
+  if (walltimeMs !== null) parts.push(`${formatDuration(walltimeMs)} at most`);
   return `Environment ${environment}, runner ${runner}: ${parts.join(', ')}.`;
 }

@@ -4,19 +4,19 @@
  */
 
 import { z } from 'zod';
-import { counted, niceSize } from '../../protocol/runtime/text/amounts.js';
+import { formatGalaxySize, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { actOnUser } from '../accounts/administration/user-actions.js';
-import type { PurgeDeps } from '../accounts/purge-user.js';
-import { OWN_QUOTA_DESCRIPTION, ownQuotaName, parseAmount, type Quotas } from '../accounts/quotas.js';
-import { summaryOf, type UserSummary, userSummaries } from '../accounts/user-summary.js';
-import { jobCount } from '../data/datasets/job-queries.js';
+import { runUserAction } from '../accounts/administration/user-actions.js';
+import type { PurgeUserDeps } from '../accounts/purge-user.js';
+import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
+import { listUserSummaries, summarizeUser, type UserSummary } from '../accounts/user-summary.js';
+import { countAccountJobs } from '../data/datasets/job-queries.js';
 import { commandErrors, parseArguments } from './users.js';
 
 export interface UserAdminDeps {
   accounts: Accounts;
   /** The history service, available only while the node is running. */
-  histories?: PurgeDeps['histories'];
+  histories?: PurgeUserDeps['histories'];
   /** True for a stopped member, which cannot know whether its accounts have moved to other nodes. */
   mayHaveMoved?: boolean;
 }
@@ -48,12 +48,16 @@ const listArgs = z.object({ search: login.nullable(), all: z.boolean() });
 const LISTED_MAX = 20_000;
 const DEFAULT_QUOTA = 'Default for users';
 
-export function userAdminCommands({ accounts, histories, mayHaveMoved = false }: UserAdminDeps): UserAdminCommands {
+export function createUserAdminHandlers({
+  accounts,
+  histories,
+  mayHaveMoved = false,
+}: UserAdminDeps): UserAdminCommands {
   const summary = async (account: string) =>
-    summaryOf(accounts, (await accounts.administration.user(account)).view) as UserSummary;
+    summarizeUser(accounts, (await accounts.administration.user(account)).view) as UserSummary;
 
   const find = async (name: string) => {
-    const account = await administeredAccount(accounts, name);
+    const account = await findAdministeredAccount(accounts, name);
     await accounts.refreshRights(account);
     return account;
   };
@@ -67,7 +71,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     async 'user-list'(args) {
       const { search, all } = parseArguments(listArgs, args);
       const part = search?.toLowerCase() ?? '';
-      const users = (await userSummaries(accounts)).filter(
+      const users = (await listUserSummaries(accounts)).filter(
         ({ state, email, username }) =>
           (all || state !== 'deleted') && (email.toLowerCase().includes(part) || username.includes(part)),
       );
@@ -77,8 +81,8 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       const account = await find(parseArguments(z.object({ login }), args).login);
       const { view } = await accounts.administration.user(account);
       return {
-        ...(summaryOf(accounts, view) as UserSummary),
-        jobs: await jobCount(view),
+        ...(summarizeUser(accounts, view) as UserSummary),
+        jobs: await countAccountJobs(view),
         workflows: [...view.list('workflow')].filter(({ deleted }) => !deleted).length,
         ...accounts.roles.namesOf(account),
       };
@@ -86,7 +90,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     async 'user-revoke'(args) {
       const account = await writable(args);
       const { identities } = parseArguments(z.object({ identities: z.boolean().optional() }), args);
-      const revoked = await actOnUser({ accounts }, account, {
+      const revoked = await runUserAction({ accounts }, account, {
         type: 'revoke-access',
         identities: identities ?? false,
       });
@@ -94,13 +98,13 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     },
     async 'user-verify'(args) {
       const account = await writable(args);
-      await actOnUser({ accounts }, account, { type: 'verify' });
+      await runUserAction({ accounts }, account, { type: 'verify' });
       return summary(account);
     },
     async 'user-disable'(args) {
       const request = parseArguments(z.object({ login, disabled: z.boolean() }), args);
       const account = await writable(request);
-      await actOnUser({ accounts }, account, { type: 'disable', disabled: request.disabled });
+      await runUserAction({ accounts }, account, { type: 'disable', disabled: request.disabled });
       return summary(account);
     },
     async 'user-delete'(args) {
@@ -111,12 +115,15 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       await accounts.remote.requireInCharge(account);
       const before = await summary(account);
       if (!request.yes) {
-        const usage = { histories: counted(before.histories, 'history', 'histories'), size: niceSize(before.bytes) };
+        const usage = {
+          histories: pluralise(before.histories, 'history', 'histories'),
+          size: formatGalaxySize(before.bytes),
+        };
         throw commandErrors('not-confirmed', { login: before.email, ...usage });
       }
-      await actOnUser({ accounts }, account, { type: 'disable', disabled: true });
+      await runUserAction({ accounts }, account, { type: 'disable', disabled: true });
       await accounts.revokeAdmin(account);
-      await actOnUser({ accounts, histories }, account, { type: 'purge' });
+      await runUserAction({ accounts, histories }, account, { type: 'purge' });
       return summary(account);
     },
     async 'user-quota'(args) {
@@ -148,7 +155,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
  * Resolves a login to an account that this node may administer. Local logs are searched first, so that this works while
  * the coordinator is down.
  */
-export async function administeredAccount(accounts: Accounts, name: string): Promise<string> {
+export async function findAdministeredAccount(accounts: Accounts, name: string): Promise<string> {
   let held = await accounts.heldByLogin(name);
   if (held !== undefined && (await accounts.remote.has(held))) {
     // Refresh the log and look again: a name in an outdated replica may now belong to another account.
@@ -163,7 +170,7 @@ export async function administeredAccount(accounts: Accounts, name: string): Pro
 
 /** Sets or removes a user's individual quota. It is an ordinary Galaxy quota, named after the immutable account id. */
 async function setOwnQuota(quotas: Quotas, { id }: UserSummary, text: string): Promise<void> {
-  const name = ownQuotaName(id);
+  const name = getPersonalQuotaName(id);
   const own = listAllQuotas(quotas).find((quota) => quota.name === name);
   if (text === 'default') {
     if (own !== undefined) await quotas.remove(own.id);
@@ -172,7 +179,7 @@ async function setOwnQuota(quotas: Quotas, { id }: UserSummary, text: string): P
   const settings = {
     amount: parseQuotaBytes(text),
     operation: '=' as const,
-    description: OWN_QUOTA_DESCRIPTION,
+    description: PERSONAL_QUOTA_DESCRIPTION,
     users: [id],
   };
   if (own !== undefined) await quotas.change(own.id, { ...settings, deleted: false });
@@ -184,7 +191,7 @@ function listAllQuotas(quotas: Quotas) {
 }
 
 function parseQuotaBytes(text: string): number | null {
-  const bytes = parseAmount(text);
+  const bytes = parseQuotaAmount(text);
   if (bytes === undefined) throw commandErrors('bad-amount', { text });
   return bytes;
 }

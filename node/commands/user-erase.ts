@@ -1,23 +1,23 @@
 /**
  * Handler of `galaxy-node user erase`: starts an erasure, or reports the progress of an earlier one. See
- * docs/ERASURE.md.
+ * docs/operate/erasure.md.
  */
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import type { HolderStatus } from '../../protocol/calls/erasure.js';
+import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
 import type { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { defineErrors, isDomainError } from '../../protocol/runtime/errors.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import type { Accounts } from '../accounts/accounts.js';
+import { findMergedAnonymousAccounts } from '../accounts/anonymous-data-copy.js';
 import type { AuditLog } from '../accounts/audit-log.js';
-import { visitorsTakenAlongBy } from '../accounts/taking-along.js';
 import type { LibraryHost } from '../data/libraries/library-finder.js';
-import { rescueLibraries } from '../data/libraries/rescue.js';
+import { moveLibrariesBeforeErasure } from '../data/libraries/rescue.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
 import { commandErrors, parseArguments } from './users.js';
 
@@ -53,7 +53,7 @@ export interface ErasureReport {
   id: string;
   /** Whether every holder has confirmed. Backups and `upgrade/` copies do not count. */
   complete: boolean;
-  holders: HolderStatus[];
+  holders: HolderErasureStatus[];
   /** Number of data libraries that this run of the command transferred to a new owner. */
   librariesTransferred: number;
 }
@@ -73,9 +73,9 @@ export interface UserEraseDeps {
   libraryHost?: LibraryHost;
 }
 
-export function userEraseCommand(deps: UserEraseDeps): ControlHandler {
+export function createUserEraseHandler(deps: UserEraseDeps): ControlHandler {
   // Two erasures at once could give libraries to a user who is being erased.
-  const oneAtATime = new Limit(1);
+  const oneAtATime = new Semaphore(1);
   return async (args, _progress, signal): Promise<ErasureReport> => {
     const { tombstones, clock } = deps;
     const request = parseArguments(eraseArgs, args);
@@ -93,7 +93,7 @@ export function userEraseCommand(deps: UserEraseDeps): ControlHandler {
   };
 }
 
-function isAdvancing(holders: readonly HolderStatus[]): boolean {
+function isAdvancing(holders: readonly HolderErasureStatus[]): boolean {
   const states = new Set(holders.map(({ state }) => state));
   const areFilesHeldUp = states.has('unreachable') || states.has('older-version');
   return states.has('pending') || (states.has('records-erased') && !areFilesHeldUp);
@@ -139,13 +139,16 @@ async function order(deps: UserEraseDeps, account: string, request: z.output<typ
     (isColleague(newOwner) || isOrphan) &&
     !(await accounts.record(newOwner)).deleted;
   if (libraries > 0 && !canInherit) {
-    throw eraseErrors('has-libraries', { login: request.login, libraries: counted(libraries, 'library', 'libraries') });
+    throw eraseErrors('has-libraries', {
+      login: request.login,
+      libraries: pluralise(libraries, 'library', 'libraries'),
+    });
   }
   if (!request.yes) throw eraseErrors('not-confirmed', { login: request.login, account });
 
   if (libraries > 0 || [...view.list('libraryLink')].length > 0) await saveLibraries(deps, view, newOwner);
   // Work that the user did before signing in is also in the log of an anonymous account.
-  for await (const visitor of visitorsTakenAlongBy(log, view)) {
+  for await (const visitor of findMergedAnonymousAccounts(log, view)) {
     if (accounts.isHome(visitor)) await authority.order(visitor);
   }
   await authority.order(account);
@@ -167,7 +170,7 @@ async function saveLibraries(deps: UserEraseDeps, view: AccountView, newOwner: s
     try {
       await sleep(deps.clock, POLL_MS);
       await deps.refresh(account);
-      await rescueLibraries(deps, account, newOwner);
+      await moveLibrariesBeforeErasure(deps, account, newOwner);
       passes += 1;
     } catch (error) {
       if (isDomainError(error, 'libraries/not-ready') && deps.clock.monotonic() < deadline) continue;

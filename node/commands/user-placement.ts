@@ -3,15 +3,15 @@ import { z } from 'zod';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { Turns } from '../../protocol/runtime/waiting/turns.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { isUpgradedVersion } from '../../protocol/wire/versions.js';
+import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { actOnUser } from '../accounts/administration/user-actions.js';
+import { runUserAction } from '../accounts/administration/user-actions.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
-import type { Current, Neighbours } from '../network/neighbours.js';
-import type { OutsideHolder } from '../network/placement/outside-copies.js';
-import { administeredAccount } from './user-admin.js';
+import type { NetworkClient, NetworkClientRef } from '../network/network-client.js';
+import type { OutsideHolderErasureStatus } from '../network/placement/outside-copies.js';
+import { findAdministeredAccount } from './user-admin.js';
 import { commandErrors, parseArguments } from './users.js';
 
 export interface PlacementReport {
@@ -25,32 +25,32 @@ export interface PlacementReport {
   /** Number of other serving nodes of this institution that may hold the user's data. */
   siblings: number;
   /** The holders that may have had copies when the account became local-only. Null if another node keeps that list. */
-  outside: OutsideHolder[] | null;
+  outside: OutsideHolderErasureStatus[] | null;
 }
 
-export interface UserPlacementDeps {
+export interface UserPlacementServiceDeps {
   policy: PlacementPolicy;
   signer: Signer;
   accounts: Accounts;
   isOwnUser(account: string): boolean;
   notifications: Pick<Notifications, 'send'>;
-  neighbours: Current<Pick<Neighbours, 'outsideCopies' | 'facts'>>;
+  neighbours: NetworkClientRef<Pick<NetworkClient, 'outsideCopies' | 'facts'>>;
   clock: Clock;
 }
 
 const commandArgs = z.object({ login: z.string().max(320), localOnly: z.boolean().optional() });
 
-export class UserPlacement {
-  private readonly locks = new Turns();
+export class UserPlacementService {
+  private readonly locks = new KeyedMutex();
 
-  constructor(private readonly deps: UserPlacementDeps) {}
+  constructor(private readonly deps: UserPlacementServiceDeps) {}
 
   readonly command = async (args: Record<string, unknown>): Promise<PlacementReport> => {
     const { accounts } = this.deps;
     const { login, localOnly } = parseArguments(commandArgs, args);
     // Placement rules are stored locally, so they can be shown while the user's home node is unreachable.
     const held = localOnly === undefined ? await accounts.heldByLogin(login) : undefined;
-    const account = held ?? (await administeredAccount(accounts, login));
+    const account = held ?? (await findAdministeredAccount(accounts, login));
     return localOnly === undefined ? this.report(account) : this.set(account, localOnly, login);
   };
 
@@ -83,7 +83,7 @@ export class UserPlacement {
       const wasLocalOnly = policy.isLocalOnly(account);
       if (isLocalOnly) {
         const network = neighbours.now.facts();
-        if (network && !isUpgradedVersion(network.coordinatorVersion)) throw placementErrors('older-coordinator');
+        if (network && !isAtLeastVersion030(network.coordinatorVersion)) throw placementErrors('older-coordinator');
         if (isRemote) await accounts.remote.recall(account);
         await neighbours.now.outsideCopies?.begin(account);
       }
@@ -94,7 +94,7 @@ export class UserPlacement {
           subject: `Your account is ${isLocalOnly ? 'now' : 'no longer'} local-only`,
           message: report.explanation,
         };
-        await actOnUser({ accounts, notifications }, account, {
+        await runUserAction({ accounts, notifications }, account, {
           type: 'notify',
           notification: { source: 'admin', variant: 'urgent', category: 'message', content },
         });

@@ -4,10 +4,10 @@
  */
 import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { actAtHome } from '../accounts/administration/user-actions.js';
-import type { PasswordLinks } from '../accounts/auth/password-links.js';
+import { sendUserActionToHome } from '../accounts/administration/user-actions.js';
+import type { PasswordResetLinks } from '../accounts/auth/password-links.js';
 
 export const commandErrors = defineErrors('command', {
   'bad-arguments': { kind: 'bad-request', say: 'Invalid arguments: {reason}.', mend: 'See --help.' },
@@ -73,7 +73,7 @@ export interface UserCommands {
   'user-passwd'(args: Record<string, unknown>): Promise<{ changed: true }>;
 }
 
-export function userCommands(
+export function createUserCommandHandlers(
   accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword'> &
     Partial<Pick<Accounts, 'remote'>>,
 ): UserCommands {
@@ -96,22 +96,22 @@ export function userCommands(
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account))) {
-        await actAtHome(remote, found.account, { type: 'set-password', password });
+        await sendUserActionToHome(remote, found.account, { type: 'set-password', password });
       } else await accounts.changePassword(found.account, { password });
       return { changed: true };
     },
   };
 }
 
-export interface LinkCommands {
+export interface PasswordLinkCommands {
   /** Creates a password reset link. */
   'user-link'(args: Record<string, unknown>): Promise<{ url: string; hours: number }>;
 }
 
-export function linkCommands(
+export function createPasswordLinkHandlers(
   accounts: Pick<Accounts, 'byLogin'> & Partial<Pick<Accounts, 'remote'>>,
-  passwords: Pick<PasswordLinks, 'issue'>,
-): LinkCommands {
+  passwords: Pick<PasswordResetLinks, 'issue'>,
+): PasswordLinkCommands {
   return {
     async 'user-link'(args) {
       const { login } = parseArguments(linkArgs, args);
@@ -120,7 +120,7 @@ export function linkCommands(
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account)))
-        return actAtHome(remote, found.account, { type: 'password-link' });
+        return sendUserActionToHome(remote, found.account, { type: 'password-link' });
       return passwords.issue(found.account);
     },
   };
@@ -137,7 +137,7 @@ function nameFrom(email: string): string {
  * @throws `command/bad-arguments`
  */
 export function parseArguments<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
-  const { data, problem } = check(schema, args);
+  const { data, problem } = validateWithSchema(schema, args);
   if (problem === undefined) return data;
-  throw commandErrors('bad-arguments', { reason: sentenceOf(problem) });
+  throw commandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
 }

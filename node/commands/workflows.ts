@@ -4,13 +4,13 @@
 
 import { z } from 'zod';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { Slices } from '../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { Toolbox } from '../toolbox/tool.js';
-import { allSteps } from '../workflows/definition.js';
-import { lackingVersion } from '../workflows/missing.js';
-import { toolOfStep } from '../workflows/step-model.js';
-import { definitionOf, newestVersions } from '../workflows/versions.js';
+import { flattenWorkflowSteps } from '../workflows/definition.js';
+import { findMissingToolVersion } from '../workflows/missing.js';
+import { resolveStepTool } from '../workflows/step-model.js';
+import { getLatestVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
 import { commandErrors, parseArguments } from './users.js';
 
 export interface CommandSession {
@@ -22,7 +22,7 @@ export interface CommandSession {
   csrf: string;
 }
 
-export interface ToolsFound {
+export interface WorkflowToolAvailability {
   missing: string[];
   /** Messages about tools for which another version will be substituted. */
   changes: string[];
@@ -30,11 +30,11 @@ export interface ToolsFound {
 }
 
 /** Maximum number of tools per availability query, because control socket requests are limited in size. */
-export const TOOLS_ASKED_MAX = 50;
+export const TOOLS_PER_QUERY_MAX = 50;
 
 const sessionArgs = z.object({ login: z.string().nullable() });
 const toolsArgs = z.object({
-  tools: z.array(z.object({ id: z.string().max(1024), version: z.string().max(255) })).max(TOOLS_ASKED_MAX),
+  tools: z.array(z.object({ id: z.string().max(1024), version: z.string().max(255) })).max(TOOLS_PER_QUERY_MAX),
 });
 
 export interface WorkflowCommands {
@@ -43,10 +43,10 @@ export interface WorkflowCommands {
    * @throws `command/no-user`, `command/which-user`, `accounts/elsewhere`
    */
   session(args: Record<string, unknown>): Promise<CommandSession>;
-  'tools-there'(args: Record<string, unknown>): Promise<ToolsFound>;
+  'tools-there'(args: Record<string, unknown>): Promise<WorkflowToolAvailability>;
 }
 
-export function workflowCommands(
+export function createWorkflowHandlers(
   accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'openSession'>,
   toolbox: Toolbox,
   url: () => string,
@@ -72,9 +72,9 @@ export function workflowCommands(
       return { url: toLocalUrl(url()), username, token, csrf: session.csrf };
     },
     async 'tools-there'(args) {
-      const found: ToolsFound = { missing: [], changes: [] };
+      const found: WorkflowToolAvailability = { missing: [], changes: [] };
       for (const tool of parseArguments(toolsArgs, args).tools) {
-        const resolved = toolOfStep({ tool }, { toolbox, ownTool: () => undefined });
+        const resolved = resolveStepTool({ tool }, { toolbox, ownTool: () => undefined });
         if (resolved.tool === undefined) found.missing.push(tool.id);
         if (resolved.change) found.changes.push(resolved.change);
         const reason = resolved.tool && toolbox.lacks?.(resolved.tool);
@@ -96,20 +96,22 @@ const MISSING_MAX = 1000;
 /**
  * Lists the missing tools that users' current workflows need, most requested first. Reveals no user or workflow names.
  */
-export async function missingToolsOfUsers(
+export async function listMissingWorkflowTools(
   accounts: Pick<Accounts, 'list'>,
   log: Pick<AccountLog, 'view'>,
   toolbox: Toolbox,
 ): Promise<{ tools: MissingTool[]; total: number }> {
   const found = new Map<string, { workflows: number; users: Set<string> }>();
-  const slices = new Slices('looking for missing tools');
+  const slices = new EventLoopYielder('looking for missing tools');
   for (const { id: account } of await accounts.list({ deleted: false })) {
     const view = await log.view(account);
-    await slices.each(newestVersions(view), ([workflow, version]) => {
+    await slices.each(getLatestVersionIds(view), ([workflow, version]) => {
       const record = view.get('workflow', workflow);
       if (record === undefined || record.deleted) return;
       for (const id of new Set(
-        allSteps(definitionOf(view, version)).flatMap((step) => lackingVersion(step, toolbox) ?? []),
+        flattenWorkflowSteps(loadWorkflowDefinition(view, version)).flatMap(
+          (step) => findMissingToolVersion(step, toolbox) ?? [],
+        ),
       )) {
         const { workflows, users } = found.get(id) ?? { workflows: 0, users: new Set<string>() };
         found.set(id, { workflows: workflows + 1, users: users.add(account) });

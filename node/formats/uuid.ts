@@ -4,12 +4,12 @@
  */
 import { hash } from 'node:crypto';
 
-export function uuidOf(id: string): string {
-  return uuidFrom(`galaxy-dataset-uuid:${id}`);
+export function deriveDatasetUuid(id: string): string {
+  return deriveUuidFromText(`galaxy-dataset-uuid:${id}`);
 }
 
 /** Derives a deterministic version 8 UUID from a string. */
-export function uuidFrom(text: string): string {
+export function deriveUuidFromText(text: string): string {
   const hex = hash('sha256', text);
   const variant = ((Number.parseInt(hex.charAt(16), 16) & 0x3) | 0x8).toString(16);
   return [

@@ -1,5 +1,5 @@
 /**
- * Reads and writes users' YAML within the limits of docs/LIMITS.md. The library's own guards are not enough: its alias count
+ * Reads and writes users' YAML within the limits of docs/reference/limits.md. The library's own guards are not enough: its alias count
  * misses empty lists, its search for duplicate keys is quadratic, and it collects every error of a document.
  */
 import {
@@ -17,8 +17,8 @@ import {
   stringify,
   type Tags,
 } from 'yaml';
-import { Budget } from '../../protocol/runtime/input/limits.js';
-import { DOCUMENT_DEPTH_MAX, tooDeep } from '../../protocol/runtime/json-bounds.js';
+import { InputBudget } from '../../protocol/runtime/input/limits.js';
+import { createTooDeepError, DOCUMENT_DEPTH_MAX } from '../../protocol/runtime/json-bounds.js';
 
 /** Size limits for serialising with the YAML library, which takes about half a second for this much. */
 const WRITTEN_LINES_MAX = 40_000;
@@ -40,7 +40,7 @@ type Fail = (message: string, offset: number | undefined) => never;
  * @throws `input/over-limit`, `json/too-deep`, or a `SyntaxError` if the text is not YAML.
  */
 export function parseUserYaml(text: string, what: string): unknown {
-  const budget = new Budget('yaml', what);
+  const budget = new InputBudget('yaml', what);
   budget.check('characters', text.length);
   // Count lines separately: a block scalar is one token, but the library processes each of its lines.
   for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) budget.spend('lines');
@@ -63,7 +63,7 @@ export function stringifyUserYaml(value: object): string {
   return isLarge ? `${json}\n` : stringify(value, { lineWidth: 0 });
 }
 
-function* tokensOf(text: string, budget: Budget): Generator<CST.Token> {
+function* tokensOf(text: string, budget: InputBudget): Generator<CST.Token> {
   // Lexing is the cheapest stage, so the whole text is counted before any of it is parsed.
   const lexemes: string[] = [];
   for (const lexeme of new Lexer().lex(text)) budget.check('tokens', lexemes.push(lexeme));
@@ -71,7 +71,7 @@ function* tokensOf(text: string, budget: Budget): Generator<CST.Token> {
   for (const lexeme of lexemes) {
     yield* parser.next(lexeme);
     // The parser has its own stack, but the composer recurses. The document and the innermost value are on the stack too.
-    if (parser.stack.length > DOCUMENT_DEPTH_MAX + 2) throw tooDeep(budget.what);
+    if (parser.stack.length > DOCUMENT_DEPTH_MAX + 2) throw createTooDeepError(budget.what);
   }
   yield* parser.end();
 }
@@ -97,7 +97,7 @@ function compose(tokens: Iterable<CST.Token>, fail: Fail): Document | undefined 
 }
 
 /** Checks the keys, and counts the document as if every alias were written out. */
-function checkNodes(root: unknown, budget: Budget, fail: Fail): void {
+function checkNodes(root: unknown, budget: InputBudget, fail: Fail): void {
   /** The expanded size of each anchor. Undefined until the anchor's node has been fully traversed. */
   const anchors = new Map<string, { size?: number }>();
   const sizeOf = (node: unknown): number => {
@@ -106,7 +106,7 @@ function checkNodes(root: unknown, budget: Budget, fail: Fail): void {
     if (isAlias(node) || node.anchor) budget.spend('aliases');
     if (isAlias(node)) {
       const { size } = anchors.get(node.source) ?? fail(`The alias *${node.source} has no anchor`, node.range?.[0]);
-      if (size === undefined) throw tooDeep(budget.what);
+      if (size === undefined) throw createTooDeepError(budget.what);
       return size;
     }
     const anchor: { size?: number } = {};

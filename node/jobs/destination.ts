@@ -1,6 +1,6 @@
 /** Where a job runs and which resources it gets, as decided by the administrator's rules (see routing/). */
 
-export interface Destination {
+export interface JobDestination {
   /** The administrator's name for the destination: a job_conf environment or a TPV destination. */
   environment: string;
   runner: 'local' | 'slurm';
@@ -18,11 +18,11 @@ export interface Destination {
   setUp?: string;
   /** Extra arguments for the batch system's submit command. */
   submitArguments: string[];
-  claim: Claim;
+  claim: SchedulingPolicy;
 }
 
 /** A job's priority, fair-share weight and concurrency limits in the queue. */
-export interface Claim {
+export interface SchedulingPolicy {
   /** Orders the jobs of one account. A higher value starts first. */
   priority: number;
   /** The account's fair-share weight within its group or, without a group, against groups and ungrouped accounts. */
@@ -41,4 +41,4 @@ export interface JobLimit {
 }
 
 /** Why a run failed, named as in Galaxy's `resubmit` conditions. */
-export type Failure = 'memory_limit_reached' | 'walltime_reached' | 'tool_detected_failure' | 'unknown_error';
+export type RunFailureReason = 'memory_limit_reached' | 'walltime_reached' | 'tool_detected_failure' | 'unknown_error';

@@ -3,7 +3,7 @@ import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 
 const LOG_CHARS_MAX = 8192;
 
-export function errorReport(
+export function buildJobErrorReport(
   view: AccountView,
   job: JobRecord,
   { message, dataset: id, url }: { message: string; dataset: string | undefined; url: string },
@@ -11,7 +11,7 @@ export function errorReport(
   const owner = view.get('account', view.account);
   const dataset = id === undefined ? undefined : view.get('dataset', id);
   const { outcome } = job;
-  const fields: ReportFact[] = [
+  const fields: ErrorReportField[] = [
     ['User', `${owner?.username} <${owner?.email}>`],
     ['Galaxy', url],
     ['Tool', `${job.tool}, version ${job.toolVersion}`],
@@ -22,7 +22,7 @@ export function errorReport(
     ['Exit code', outcome?.exitCode],
     ['Node', outcome?.executor],
   ];
-  const logs: ReportText[] = [
+  const logs: ErrorReportSection[] = [
     ['Message', message],
     ['Reason', outcome?.message],
     ['Command line', outcome?.commandLine],
@@ -31,15 +31,15 @@ export function errorReport(
   ];
   return {
     subject: `Galaxy: error report for ${job.tool.slice(0, 200)} from ${owner?.username}`,
-    text: reportText(fields, logs),
+    text: formatErrorReport(fields, logs),
   };
 }
 
-export type ReportFact = [name: string, value: string | number | null | undefined];
-export type ReportText = [title: string, text: string | undefined];
+export type ErrorReportField = [name: string, value: string | number | null | undefined];
+export type ErrorReportSection = [title: string, text: string | undefined];
 
 /** Formats the fields and sections of a report as plain text, omitting those without a value. */
-export function reportText(fields: readonly ReportFact[], texts: readonly ReportText[]): string {
+export function formatErrorReport(fields: readonly ErrorReportField[], texts: readonly ErrorReportSection[]): string {
   return [
     fields.flatMap(([name, value]) => (value == null ? [] : [`${name}: ${value}`])).join('\n'),
     ...texts.flatMap(([title, text]) => (text ? [`${title}\n${'-'.repeat(20)}\n${text.slice(0, LOG_CHARS_MAX)}`] : [])),

@@ -8,13 +8,13 @@
  */
 
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
-import type { Remote } from '../remote/download.js';
-import type { EmptyList } from '../toolbox/tool.js';
+import type { RemoteFileRequest } from '../remote/download.js';
+import type { EmptyNestedList } from '../toolbox/tool.js';
 
-export interface Prospect {
+export interface QueueEstimate {
   /** The job's 1-based position in the queue. */
   position: number;
   /** Estimated time until the job starts, or undefined if there is no estimate. */
@@ -32,17 +32,17 @@ export interface JobService extends JobStateSource {
   /** Submits the jobs of one request. Resolves once they are accepted (fsynced), with final job and dataset ids. */
   submit(
     account: string,
-    submissions: Submission[],
+    submissions: JobSubmission[],
     implicit?: ImplicitCollection[],
     options?: SubmitOptions,
   ): Promise<SubmittedJob[]>;
   /** Submits an upload job. It has the same lifecycle as a tool job, but the node runs it itself. */
-  submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob>;
+  submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob>;
   cancel(account: string, job: string, reason?: string): Promise<void>;
   /** Re-checks the inputs of a paused job. Has no effect on a job in another state. */
   resume?(account: string, job: string): Promise<void>;
   /** Returns the job's queue position and estimated wait, or undefined if the job is not queued on this node. */
-  prospect?(job: string): Prospect | undefined;
+  prospect?(job: string): QueueEstimate | undefined;
   /** Reads a running tool's stdout or stderr. Returns undefined if the job is not running on this node. */
   liveLog?(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined>;
   counts(): { queued: number; running: number; slots: number };
@@ -64,12 +64,12 @@ export interface SubmitOptions {
    */
   jobs?: readonly string[];
   /** Extra entries to append to the account log together with the first job. */
-  drafts?: readonly Draft[];
+  drafts?: readonly DraftEntry[];
   /** Id of the request that submitted the jobs, for logging. */
   request?: string | undefined;
 }
 
-export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode'> {
+export interface JobSubmission extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode'> {
   tool: string;
   toolVersion: string;
   history: string;
@@ -80,7 +80,7 @@ export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' 
   /** Tags to add to every output of the job. */
   tags?: string[];
   /** The job's outcome if it is known in advance (a skipped step or a job cache hit). The job is then not run. */
-  known?: KnownEnd;
+  known?: PrecomputedOutcome;
   /** Id of the earlier job whose outcome is reused. */
   copiedFrom?: string;
   /** Whether the outputs are validated against their datatypes before the job finishes. */
@@ -88,7 +88,7 @@ export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' 
 }
 
 /** A job outcome that is known without running the job. Outputs are keyed by output name. */
-export type KnownEnd = Pick<JobOutcome, 'state' | 'outputs'> & Partial<JobOutcome>;
+export type PrecomputedOutcome = Pick<JobOutcome, 'state' | 'outputs'> & Partial<JobOutcome>;
 
 export interface SubmittedOutput {
   name: string;
@@ -124,7 +124,7 @@ export interface ImplicitCollection {
   hidden: boolean;
   /** Element identifiers for each submission, in order. Undefined where the job does not have this output. */
   identifiers: (string[] | undefined)[];
-  emptyLists?: EmptyList[];
+  emptyLists?: EmptyNestedList[];
   sheet?: SampleSheet | undefined;
   tags?: string[];
 }
@@ -133,10 +133,10 @@ export interface ImplicitCollection {
 export type UploadSource =
   | { kind: 'file'; path: string }
   | { kind: 'text'; text: string | Uint8Array }
-  | ({ kind: 'url' } & Remote);
+  | ({ kind: 'url' } & RemoteFileRequest);
 
 /** Target of an upload item whose dataset or datasets are only created when the job finishes. */
-export interface FetchPlace {
+export interface UploadItemTarget {
   /** Name of the target collection. If omitted, the item becomes a dataset in the history. */
   collection?: string;
   /** Element identifiers from the outermost list inwards. Files extracted from an archive append their own. */
@@ -146,7 +146,7 @@ export interface FetchPlace {
 }
 
 /** Describes an uploaded archive whose files are extracted individually. */
-export interface FetchArchive {
+export interface UploadArchiveOptions {
   kind: 'archive' | 'bag';
   /** Whether to strip the top-level folder from paths if it contains all of the archive's files. */
   dropsRoot: boolean;
@@ -156,12 +156,12 @@ export interface FetchArchive {
 export interface ExtraFile<Source = UploadSource> {
   path: string;
   source: Source;
-  archive?: FetchArchive | undefined;
+  archive?: UploadArchiveOptions | undefined;
 }
 
 export type { FileHash };
 
-export interface FetchItem {
+export interface UploadJobItem {
   name: string;
   /** The datatype extension, or `auto` to detect it from the content. */
   extension: string;
@@ -181,10 +181,10 @@ export interface FetchItem {
   takesServerName?: boolean | undefined;
   /** If set, the file is linked instead of copied. Identifies the node on whose disk the file stays. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'> | undefined;
-  place?: FetchPlace | undefined;
+  place?: UploadItemTarget | undefined;
   /** Target history, or library folder for a library upload. Defaults to the target of the whole upload. */
   history?: string | undefined;
-  archive?: FetchArchive | undefined;
+  archive?: UploadArchiveOptions | undefined;
   /** Whether the content is only downloaded when it is first needed. */
   isDeferred?: boolean | undefined;
   /** Whether the dataset is hidden from the user. */
@@ -196,7 +196,7 @@ export interface FetchItem {
 }
 
 /** A collection that an upload creates immediately and populates when the job finishes. */
-export interface FetchCollection {
+export interface UploadCollectionSpec {
   name: string;
   label: string;
   collectionType: string;
@@ -204,11 +204,11 @@ export interface FetchCollection {
   sheet?: SampleSheet;
 }
 
-export interface FetchSubmission {
+export interface UploadJobSubmission {
   history: string;
   tool: 'upload1' | '__DATA_FETCH__';
-  items: FetchItem[];
-  collections?: FetchCollection[];
+  items: UploadJobItem[];
+  collections?: UploadCollectionSpec[];
   /** Id of the request that submitted the upload, for logging. */
   request?: string | undefined;
 }

@@ -1,7 +1,7 @@
 /** The job manager's options, and the settings derived from them for its components. */
 import type { FileSource } from '../data/file-sources/file-sources.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
-import type { KeeperOptions } from './dispatch/tracker.js';
+import type { JobTrackerOptions } from './dispatch/tracker.js';
 
 export interface JobManagerOptions {
   dataFolder: string;
@@ -45,7 +45,7 @@ export const JOB_DEFAULTS = {
   startsClosed: false,
 } as const;
 
-export function keeperOptionsOf(options: JobManagerOptions, jobsFolder: string): KeeperOptions {
+export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: string): JobTrackerOptions {
   const { retryMs, retryMaxMs, walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, startsClosed } = options;
   const { minFreeBytes = 0, privateHosts = [], fileSources = [], coresMax, memoryMbMax, processesMax } = options;
   return {
@@ -54,8 +54,16 @@ export function keeperOptionsOf(options: JobManagerOptions, jobsFolder: string):
     cores: options.coresPerJob,
     memoryMb: options.memoryMbPerJob,
     limits: {
-      ...{ walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, minFreeBytes, privateHosts, fileSources },
-      ...{ coresMax, memoryMbMax, processesMax },
+      walltimeMs,
+      logBytesMax,
+      killGraceMs,
+      fetchBytesMax,
+      minFreeBytes,
+      privateHosts,
+      fileSources,
+      coresMax,
+      memoryMbMax,
+      processesMax,
     },
     batchSlots: options.batchSlots,
     retryMs,
@@ -64,6 +72,6 @@ export function keeperOptionsOf(options: JobManagerOptions, jobsFolder: string):
   };
 }
 
-export function linksOf({ peerId, fileSources = [] }: JobManagerOptions): LinkedFiles {
+export function createLinkedFiles({ peerId, fileSources = [] }: JobManagerOptions): LinkedFiles {
   return new LinkedFiles({ node: peerId, sources: fileSources });
 }

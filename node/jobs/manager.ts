@@ -8,56 +8,58 @@
 
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { draftOf } from '../../protocol/account/entries.js';
-import type { Draft } from '../../protocol/account/entry.js';
+import { createDraftEntry } from '../../protocol/account/entries.js';
+import type { DraftEntry } from '../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { LocalJobState } from '../data/datasets/job-state.js';
-import type { Capabilities } from '../toolbox/capabilities.js';
+import type { ToolCapabilities } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
-import type { OperatorDeps } from './collection-ops/operator.js';
+import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
 import type { DataManagers } from './data-managers/data-managers.js';
-import { Recovery } from './dispatch/recovery.js';
-import type { RouterDeps } from './dispatch/router.js';
-import type { Programs } from './dispatch/run-place.js';
-import { type JobChange, Keeper, type KeeperDeps, type KeeperOptions } from './dispatch/tracker.js';
+import { JobRecovery } from './dispatch/recovery.js';
+import type { JobRouterDeps } from './dispatch/router.js';
+import type { ProgramResolver } from './dispatch/run-sandbox.js';
+import { type JobStateChange, JobTracker, type JobTrackerDeps, type JobTrackerOptions } from './dispatch/tracker.js';
 import { jobErrors } from './errors.js';
-import { partOfLog } from './handler/run-log.js';
-import { AcrossHomes } from './handover/across-homes.js';
-import { GiveUps } from './handover/give-ups.js';
-import { type HomeLine, Outbox } from './handover/outbox.js';
-import { ResultConflicts } from './handover/result-conflicts.js';
+import { readLogRange } from './handler/run-log.js';
+import { AbandonedJobReporter } from './handover/give-ups.js';
+import { JobHandover } from './handover/job-handover.js';
+import { type HomeNodeClient, JobOutcomeOutbox } from './handover/outbox.js';
+import { ResultConflictResolver } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
-  FetchSubmission,
   ImplicitCollection,
   JobService,
-  Prospect,
-  Submission,
+  JobSubmission,
+  QueueEstimate,
   SubmitOptions,
   SubmittedJob,
   TextRange,
+  UploadJobSubmission,
 } from './job.js';
-import { withRequests } from './job-log.js';
-import { giveBackWaiting, type JobSide } from './lending/job-side.js';
-import { type JobManagerOptions, keeperOptionsOf, linksOf } from './manager-options.js';
+import { withJobRequestIds } from './job-log.js';
+import { type JobComponents, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import { createLinkedFiles, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_NAMESPACES } from './namespaces.js';
-import { withoutRun } from './outputs/outcome.js';
+import { buildOutcomeWithoutRun } from './outputs/outcome.js';
 import { JobQueue } from './queue/queue.js';
-import type { Route } from './routing/routing.js';
-import { type Bounds, type Executor, runPaths } from './run-spec.js';
-import { Spool, uploadedPaths } from './submit/spool.js';
-import { Submitter } from './submit/submitter.js';
-import type { Phase, TrackedJob } from './tracked.js';
+import type { JobRoutingResult } from './routing/routing.js';
+import { getRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
+import { PastedTextSpool, uploadedPaths } from './submit/spool.js';
+import { JobSubmitter } from './submit/submitter.js';
+import type { JobPhase, TrackedJob } from './tracked.js';
 
-export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<OperatorDeps, 'datatypes'> {
+export interface JobManagerDeps
+  extends Omit<JobRouterDeps, 'executor'>,
+    Pick<CollectionOperationRunnerDeps, 'datatypes'> {
   log: AccountLog;
   store: Store;
   leases: LeaseSource;
@@ -66,15 +68,15 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
     Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
-  programs?: Programs;
+  programs?: ProgramResolver;
   /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
-  capabilities?: Capabilities | undefined;
+  capabilities?: ToolCapabilities | undefined;
   isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
-  executor: Executor;
-  home: HomeLine;
+  executor: JobExecutor;
+  home: HomeNodeClient;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom?: (account: string) => Promise<void>;
   /** Fetches a blob to this node. Rejects if no holder is reachable. `from` is a peer known to have the blob. */
@@ -92,68 +94,71 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
 
 export { JOB_DEFAULTS, type JobManagerOptions } from './manager-options.js';
 
-export type JobRules = Required<Pick<JobManagerDeps, 'routing' | 'interactiveWalltimeMs'>>;
+export type ReloadableJobSettings = Required<Pick<JobManagerDeps, 'routing' | 'interactiveWalltimeMs'>>;
 
 export interface RunningJob {
   account: string;
   job: string;
   attempt: number;
-  phase: Phase;
+  phase: JobPhase;
   isUpload: boolean;
 }
 
-export class JobManager implements JobService, Part {
+export class JobManager implements JobService, LifecycleService {
   /** Hands jobs over when an account moves to another home node. */
-  readonly across: AcrossHomes;
+  readonly across: JobHandover;
   /** The job components used by recovery and, if it is enabled, by lending. */
-  readonly jobSide: JobSide;
+  readonly jobSide: JobComponents;
   private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
-  private readonly outbox: Outbox;
-  private readonly giveUps: GiveUps;
-  private readonly keeper: Keeper;
-  private readonly keeperDeps: KeeperDeps;
-  private readonly keeperOptions: KeeperOptions;
-  private readonly spool: Spool;
-  private readonly submitter: Submitter;
-  private readonly background: Background;
+  private readonly outbox: JobOutcomeOutbox;
+  private readonly giveUps: AbandonedJobReporter;
+  private readonly keeper: JobTracker;
+  private readonly keeperDeps: JobTrackerDeps;
+  private readonly keeperOptions: JobTrackerOptions;
+  private readonly spool: PastedTextSpool;
+  private readonly submitter: JobSubmitter;
+  private readonly background: BackgroundTasks;
   private readonly jobsFolder: string;
 
   constructor(
     given: JobManagerDeps,
     private readonly options: JobManagerOptions,
   ) {
-    const deps = { ...given, logger: withRequests(given.logger, (job) => this.keeper.get(job)?.note.request) };
+    const deps = { ...given, logger: withJobRequestIds(given.logger, (job) => this.keeper.get(job)?.note.request) };
     this.deps = deps;
     const { log, store, leases, blobs, clock, logger, home } = deps;
     const { retryMs, retryMaxMs } = options;
     this.jobsFolder = join(resolve(options.dataFolder), 'jobs');
-    this.spool = new Spool(join(this.jobsFolder, 'spool'));
-    this.background = new Background({ log: logger });
+    this.spool = new PastedTextSpool(join(this.jobsFolder, 'spool'));
+    this.background = new BackgroundTasks({ log: logger });
     this.queue = new JobQueue({ store }, options);
     // This node may have become the account's home during the loan. It must then adopt the job.
     const onLoanEnded = (account: string) => {
       if (leases.current(account) !== undefined) this.takeUp(account);
     };
-    this.outbox = new Outbox({ log, leases, store, blobs, clock, logger, home, onLoanEnded }, { retryMs, retryMaxMs });
-    this.giveUps = new GiveUps({ home, clock, logger }, { retryMs, retryMaxMs });
+    this.outbox = new JobOutcomeOutbox(
+      { log, leases, store, blobs, clock, logger, home, onLoanEnded },
+      { retryMs, retryMaxMs },
+    );
+    this.giveUps = new AbandonedJobReporter({ home, clock, logger }, { retryMs, retryMaxMs });
     const tellGaveUp = (account: string, job: string, reason: string) => this.giveUps.tell(account, job, reason);
     this.keeperDeps = {
       ...deps,
       queue: this.queue,
       outbox: this.outbox,
       background: this.background,
-      links: linksOf(options),
+      links: createLinkedFiles(options),
       onGaveUp: tellGaveUp,
       onLoanEnded,
     };
-    this.keeperOptions = keeperOptionsOf(options, this.jobsFolder);
-    this.keeper = new Keeper(this.keeperDeps, this.keeperOptions);
+    this.keeperOptions = toJobTrackerOptions(options, this.jobsFolder);
+    this.keeper = new JobTracker(this.keeperDeps, this.keeperOptions);
     const { queue, outbox, keeper } = this;
-    this.submitter = new Submitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
-    const conflicts = new ResultConflicts({ ...deps, background: this.background });
+    this.submitter = new JobSubmitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
+    const conflicts = new ResultConflictResolver({ ...deps, background: this.background });
     this.background.signal.addEventListener('abort', conflicts.listen());
-    this.across = new AcrossHomes({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
+    this.across = new JobHandover({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
     this.jobSide = {
       ...deps,
       queue,
@@ -168,7 +173,7 @@ export class JobManager implements JobService, Part {
   start(): Promise<void> {
     const { jobSide, across, outbox, spool, jobsFolder } = this;
     const deps = { ...jobSide, across, outbox, spool, executor: this.deps.executor };
-    return new Recovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
+    return new JobRecovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
   }
 
   /** Allows jobs to start. Called once the node has checked which accounts it is still the home of. */
@@ -178,9 +183,9 @@ export class JobManager implements JobService, Part {
   }
 
   /** Applies changed options or routing rules. Waiting jobs are routed again; running jobs are unaffected. */
-  reconfigure(rules: JobRules): void {
-    Object.assign(this.keeperDeps, rules, { links: linksOf(this.options) });
-    Object.assign(this.keeperOptions, keeperOptionsOf(this.options, this.jobsFolder));
+  reconfigure(rules: ReloadableJobSettings): void {
+    Object.assign(this.keeperDeps, rules, { links: createLinkedFiles(this.options) });
+    Object.assign(this.keeperOptions, toJobTrackerOptions(this.options, this.jobsFolder));
     this.keeper.placeAnew();
   }
 
@@ -210,14 +215,14 @@ export class JobManager implements JobService, Part {
 
   submit(
     account: string,
-    submissions: Submission[],
+    submissions: JobSubmission[],
     implicit?: ImplicitCollection[],
     options?: SubmitOptions,
   ): Promise<SubmittedJob[]> {
     return this.submitter.submit(account, submissions, implicit, options);
   }
 
-  submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob> {
+  submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob> {
     return this.submitter.submitFetch(account, fetch);
   }
 
@@ -231,7 +236,7 @@ export class JobManager implements JobService, Part {
         if (record === undefined) throw jobErrors('not-found', { job });
         const item = this.keeper.get(job);
         if (record.outcome || record.cancelled || item?.phase === 'ending') return [];
-        const drafts: Draft[] = [
+        const drafts: DraftEntry[] = [
           { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
           ...Object.values(record.outputs).map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
         ];
@@ -243,7 +248,7 @@ export class JobManager implements JobService, Part {
         this.queue.remove(job);
         ended = item;
         const outcome = this.deletedOutcome(view, record, item, reason);
-        drafts.push(draftOf('job.outcome', outcome));
+        drafts.push(createDraftEntry('job.outcome', outcome));
         return { drafts, also: [this.queue.forget(job)] };
       });
     } catch (error) {
@@ -275,11 +280,14 @@ export class JobManager implements JobService, Part {
   }
 
   /** The components from which job metrics are read. */
-  get watched(): { keeper: Pick<Keeper, 'get' | 'all' | 'onChange'>; executor: Pick<Executor, 'slots' | 'figures'> } {
+  get watched(): {
+    keeper: Pick<JobTracker, 'get' | 'all' | 'onChange'>;
+    executor: Pick<JobExecutor, 'slots' | 'figures'>;
+  } {
     return { keeper: this.keeper, executor: this.deps.executor };
   }
 
-  prospect(job: string): Prospect | undefined {
+  prospect(job: string): QueueEstimate | undefined {
     const item = this.keeper.get(job);
     return item && this.keeper.prospects.of(item);
   }
@@ -296,13 +304,13 @@ export class JobManager implements JobService, Part {
     );
   }
 
-  routeOf(view: AccountView, job: JobRecord): Route {
+  routeOf(view: AccountView, job: JobRecord): JobRoutingResult {
     return this.keeper.dispatcher.router.route(view, job, this.keeper.get(job.id)?.note);
   }
 
   async liveLog(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined> {
     const folder = this.runFolder(job);
-    return folder && partOfLog(runPaths(folder)[log], range);
+    return folder && readLogRange(getRunFolderPaths(folder)[log], range);
   }
 
   /** Returns the folder of the job's current run, or undefined if the job is not running on this node. */
@@ -312,7 +320,7 @@ export class JobManager implements JobService, Part {
   }
 
   /** The mechanism that enforces resource limits on local runs. */
-  get bounds(): Bounds['by'] {
+  get bounds(): ResourceLimitBackend['by'] {
     return this.deps.executor.bounds?.() ?? 'none';
   }
 
@@ -328,7 +336,7 @@ export class JobManager implements JobService, Part {
     return this.keeper.dispatcher.intake.isLocked;
   }
 
-  onChange(listener: (change: JobChange) => void): () => void {
+  onChange(listener: (change: JobStateChange) => void): () => void {
     return this.keeper.onChange(listener);
   }
 
@@ -339,7 +347,7 @@ export class JobManager implements JobService, Part {
   /** Stops dispatching jobs for a drain. With `keepUploads`, uploads still start, as only this node has their files. */
   stopTaking(options: { keepUploads?: boolean } = {}): void {
     this.keeper.dispatcher.intake.stop(options);
-    giveBackWaiting(this.jobSide, 'that node is leaving');
+    returnWaitingJobsToBorrowers(this.jobSide, 'that node is leaving');
   }
 
   /** Resumes dispatching jobs after a cancelled drain. */
@@ -433,7 +441,7 @@ export class JobManager implements JobService, Part {
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
     const when = item?.lender === undefined ? 'before it started' : `while it was running at ${item.lender}`;
-    return withoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
+    return buildOutcomeWithoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }
 
   /** Waits up to `ms` until no outcome is being recorded. */

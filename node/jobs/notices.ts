@@ -4,19 +4,19 @@
  * e-mail. A local index of pending notifications avoids scanning every account after a crash.
  */
 
-import type { Draft } from '../../protocol/account/entry.js';
-import { NOTICE_JOBS_MAX } from '../../protocol/account/kinds/job-notice.js';
+import type { DraftEntry } from '../../protocol/account/entry.js';
+import { JOBS_PER_NOTIFICATION_MAX } from '../../protocol/account/kinds/job-notice.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { Mail } from '../accounts/mail/mail.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 
-export interface JobNoticesDeps {
+export interface JobEmailNotifierDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'onApplied'>;
   leases: LeaseSource;
   store: Pick<Store, 'commit' | 'iterate'>;
@@ -32,8 +32,8 @@ const NOTIFICATION_TTL_MS = 3 * 24 * 3_600_000;
 /** Maximum number of jobs listed individually in one e-mail. */
 const LISTED_JOBS_MAX = 50;
 
-export class JobNotices implements Part {
-  private readonly background: Background;
+export class JobEmailNotifier implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private unsubscribe: (() => void) | undefined;
   /** Accounts whose notifications are being checked → whether another check is needed afterwards. */
   private readonly checking = new Map<string, boolean>();
@@ -41,8 +41,8 @@ export class JobNotices implements Part {
   /** Ids of unsent notifications by account, cached when the account is first checked. */
   private readonly open = new Map<string, Set<string>>();
 
-  constructor(private readonly deps: JobNoticesDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: JobEmailNotifierDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -74,14 +74,14 @@ export class JobNotices implements Part {
   }
 
   /** Returns the log entries that request a notification, to be appended with the jobs. Empty if e-mail is disabled. */
-  async drafts(account: string, jobs: readonly string[]): Promise<Draft[]> {
+  async drafts(account: string, jobs: readonly string[]): Promise<DraftEntry[]> {
     const { store, ids, clock, mail } = this.deps;
-    const drafts: Draft[] = [];
+    const drafts: DraftEntry[] = [];
     if (!mail.isOn) return drafts;
     const createdAt = clock.now();
-    for (let from = 0; from < jobs.length; from += NOTICE_JOBS_MAX) {
+    for (let from = 0; from < jobs.length; from += JOBS_PER_NOTIFICATION_MAX) {
       const id = ids.next();
-      const payload = { id, jobs: jobs.slice(from, from + NOTICE_JOBS_MAX), createdAt };
+      const payload = { id, jobs: jobs.slice(from, from + JOBS_PER_NOTIFICATION_MAX), createdAt };
       await store.commit([{ ns: NODE_NAMESPACE.jobNotices, key: id, value: account }]);
       drafts.push({ type: 'notice.asked', payload });
     }
@@ -149,9 +149,9 @@ function composeEmail(view: AccountView, jobs: readonly JobRecord[], url: string
   const more = jobs.length - lines.length;
   const result = failed === 0 ? 'with no errors' : `${failed} unsuccessfully`;
   return {
-    subject: `Galaxy: ${counted(jobs.length, 'job')} in "${history.slice(0, 200)}" finished`,
+    subject: `Galaxy: ${pluralise(jobs.length, 'job')} in "${history.slice(0, 200)}" finished`,
     text: [
-      `${counted(jobs.length, 'job')} in your history "${history}" finished, ${result}:`,
+      `${pluralise(jobs.length, 'job')} in your history "${history}" finished, ${result}:`,
       [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n'),
       url,
     ].join('\n\n'),

@@ -8,19 +8,24 @@
  */
 
 import { z } from 'zod';
-import { validation } from '../../protocol/account/content.js';
+import { fileValidationSchema } from '../../protocol/account/content.js';
 import type { JobOutcome } from '../../protocol/account/entries.js';
-import { deferral, type LinkedFile, linkedFile, origin } from '../../protocol/account/entries.js';
+import {
+  deferredUploadSchema,
+  type LinkedFile,
+  linkedFileSchema,
+  uploadOriginSchema,
+} from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { FileSource } from '../data/file-sources/file-sources.js';
-import type { Stamp } from '../data/file-sources/linked-files.js';
-import type { Remote } from '../remote/download.js';
-import type { Engine } from '../toolbox/requirements/requirement-engine.js';
+import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
+import type { RemoteFileRequest } from '../remote/download.js';
+import type { ContainerEngine } from '../toolbox/requirements/requirement-engine.js';
 import type { DiscoverRule, PreparedCommand } from '../toolbox/tool.js';
-import type { Destination } from './destination.js';
-import type { FetchArchive, FetchCollection, FetchPlace, FileHash } from './job.js';
+import type { JobDestination } from './destination.js';
+import type { FileHash, UploadArchiveOptions, UploadCollectionSpec, UploadItemTarget } from './job.js';
 
-export interface RunOutput {
+export interface RunOutputSpec {
   name: string;
   /** Absolute path of the output file, inside the run's `outputs/`. */
   file: string;
@@ -40,35 +45,35 @@ export interface RunOutput {
 }
 
 /** An output collection whose elements are discovered after the run. */
-export interface RunCollection {
+export interface RunCollectionSpec {
   name: string;
   collectionType: string;
   discover: DiscoverRule[];
 }
 
 /** A link to a local file, created before the tool runs. */
-export interface RunLink {
+export interface RunInputLink {
   /** Absolute path of the link, inside the run's folder. */
   path: string;
   target: string;
   /** Size and modification time of a linked (not copied) input, used to detect changes while the tool reads it. */
-  stays?: Stamp & { name: string };
+  stays?: FileSizeAndMtime & { name: string };
 }
 
 /** One item of an upload run: a local file that the run only reads, or a file that it downloads. */
-export interface RunFetch {
+export interface UploadRunItem {
   name: string;
   source: string;
   /** The remote file to download to `source` first. */
-  remote?: Remote;
+  remote?: RemoteFileRequest;
   toPosixLines: boolean;
   spaceToTab: boolean;
   autoDecompress: boolean;
   /** User-supplied text for the dataset's info field. */
   info?: string;
   /** The dataset's extra files, each with its relative path and its local file. */
-  extra?: { path: string; file: string; remote?: Remote; archive?: FetchArchive }[];
-  output: RunOutput;
+  extra?: { path: string; file: string; remote?: RemoteFileRequest; archive?: UploadArchiveOptions }[];
+  output: RunOutputSpec;
   /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean;
   /** Whether a file name that the server suggests replaces `name`. */
@@ -80,24 +85,24 @@ export interface RunFetch {
   /** The name of the uploaded file, or else the dataset's original name. */
   createdFrom?: string;
   /** Target of an item that is not one of the job's declared outputs. */
-  place?: FetchPlace;
-  archive?: FetchArchive;
+  place?: UploadItemTarget;
+  archive?: UploadArchiveOptions;
   hashes?: FileHash[];
   tags?: string[];
   genomeBuild?: string;
 }
 
-export type RunFetchCollection = Pick<FetchCollection, 'name' | 'collectionType'>;
+export type UploadRunCollection = Pick<UploadCollectionSpec, 'name' | 'collectionType'>;
 
-export type RunWork =
+export type RunWorkload =
   | {
       kind: 'command';
       command: PreparedCommand;
-      outputs: RunOutput[];
-      collections?: RunCollection[];
+      outputs: RunOutputSpec[];
+      collections?: RunCollectionSpec[];
       /** Whether every output is validated against its datatype. */
       validates?: boolean;
-      links?: RunLink[];
+      links?: RunInputLink[];
       /** Absolute path of the HOME folder for tools that use a shared one. */
       sharedHome?: string;
       /** The administrator's shell code to run before the command. The job fails if this code fails. */
@@ -105,20 +110,20 @@ export type RunWork =
       /** Environment variables set by the administrator. The tool's own variables override them. */
       environment?: Record<string, string>;
       /** The sandbox or container to run in. If omitted, the tool uses the programs installed on the machine. */
-      place?: RunPlace;
+      place?: SandboxOrContainer;
       /** File system isolation settings. Set for a local job without a `place`, unless the node cannot isolate jobs. */
-      isolation?: Isolation;
+      isolation?: IsolationSpec;
     }
-  | { kind: 'fetch'; items: RunFetch[]; collections?: RunFetchCollection[] };
+  | { kind: 'fetch'; items: UploadRunItem[]; collections?: UploadRunCollection[] };
 
 /** The sandbox or container in which a tool and its version command run. There is no fallback if it fails. */
-export type RunPlace = SandboxPlace | ContainerPlace;
+export type SandboxOrContainer = SandboxSpec | ContainerSpec;
 
 /**
  * Whether the tool is confined as untrusted. Its outputs are then untrusted too: they may exploit programs that read
  * them.
  */
-export function isConfined(place: RunPlace | undefined): boolean {
+export function isConfinedAsUntrusted(place: SandboxOrContainer | undefined): boolean {
   return place !== undefined && (place.kind === 'sandbox' || place.confined);
 }
 
@@ -128,13 +133,13 @@ interface ReadOnlyMounts {
 }
 
 /** A bubblewrap sandbox with read-only system programs and the run's folder, but no network or other processes. */
-export interface SandboxPlace extends ReadOnlyMounts {
+export interface SandboxSpec extends ReadOnlyMounts {
   kind: 'sandbox';
 }
 
-export interface ContainerPlace extends ReadOnlyMounts {
+export interface ContainerSpec extends ReadOnlyMounts {
   kind: 'container';
-  engine: Engine;
+  engine: ContainerEngine;
   image: string;
   /** Whether the engine may fetch an image that it does not have. */
   pull: boolean;
@@ -151,23 +156,23 @@ export interface ContainerPlace extends ReadOnlyMounts {
 }
 
 /** The parts of the file system that an installed tool can access (see isolation/). */
-export interface Isolation {
-  bubblewrap: Bubblewrap;
-  rules: PathRule[];
+export interface IsolationSpec {
+  bubblewrap: BubblewrapInfo;
+  rules: PathAccessRule[];
   /** The paths of the blobs that the job reads. */
   blobs: string[];
   /** The subset of `blobs` for which the job sees a copy with the usual file mode. */
   copied?: string[] | undefined;
 }
 
-export interface PathRule {
+export interface PathAccessRule {
   /** An absolute path, which need not exist. */
   path: string;
   access: 'hidden' | 'read' | 'write';
 }
 
 /** The path and supported features of a bubblewrap installation that works on this machine. */
-export interface Bubblewrap {
+export interface BubblewrapInfo {
   program: string;
   /** Whether `env` can start bubblewrap with signals ignored (requires coreutils 8.31). */
   ignoresSignals: boolean;
@@ -180,7 +185,7 @@ export interface IsolationProblem {
   remedy: string;
 }
 
-export type IsolationSupport = Bubblewrap | IsolationProblem;
+export type IsolationSupport = BubblewrapInfo | IsolationProblem;
 
 export interface RunSpec {
   job: string;
@@ -189,7 +194,7 @@ export interface RunSpec {
   request?: string | undefined;
   /** Absolute path of the run's folder, which is used by this attempt only. */
   folder: string;
-  work: RunWork;
+  work: RunWorkload;
   limits: RunLimits;
   /** Number of cores announced to the tool. */
   cores: number;
@@ -197,9 +202,9 @@ export interface RunSpec {
   /** Number of local job slots that the run occupies. Defaults to 1. */
   slots?: number;
   /** Batch system settings. If omitted, the job runs on this machine. */
-  batch?: { system: Exclude<Destination['runner'], 'local'>; gpus: number; arguments: string[] };
+  batch?: { system: Exclude<JobDestination['runner'], 'local'>; gpus: number; arguments: string[] };
   /** How memory, core and process limits are enforced. If omitted, they are not enforced. */
-  bounds?: Bounds;
+  bounds?: ResourceLimitBackend;
   /** Details that the node needs for the job's outcome. Saved with the run so that they survive a node restart. */
   facts?: {
     commandLine: string;
@@ -212,7 +217,7 @@ export interface RunSpec {
 }
 
 /** The mechanism that enforces resource limits on local runs, with its cgroup folders or program. */
-export type Bounds =
+export type ResourceLimitBackend =
   | { by: 'cgroup v2'; folder: string }
   | { by: 'cgroup v1'; memory: string; pids: string; cpu: string }
   | { by: 'prlimit'; program: string }
@@ -249,11 +254,11 @@ const runOutputResult = z.object({
   /** Absolute path of the output, a regular file. Omitted if there is no content to store. */
   file: z.string().optional(),
   /** Set instead of `file` for an upload that was linked rather than copied. */
-  linked: linkedFile.optional(),
+  linked: linkedFileSchema.optional(),
   /** The source of an upload's content. */
-  origin: origin.optional(),
-  deferred: deferral.optional(),
-  validation: validation.optional(),
+  origin: uploadOriginSchema.optional(),
+  deferred: deferredUploadSchema.optional(),
+  validation: fileValidationSchema.optional(),
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata']),
   extension: z.string(),
   peek: z.string(),
@@ -285,7 +290,7 @@ const runLog = z.object({
   file: z.string().optional(),
 });
 
-export const runResult = z.object({
+export const runResultSchema = z.object({
   state: z.enum(['ok', 'error', 'stopped']),
   /** Whether the disk was full. The result is then discarded, and the job runs again once there is space. */
   noRoom: z.boolean().optional(),
@@ -309,16 +314,16 @@ export const runResult = z.object({
   elements: z.record(z.string(), z.array(z.object({ identifiers: z.array(z.string()), key: z.string() }))).optional(),
 });
 
-export type FoundFile = z.output<typeof foundFile>;
+export type DiscoveredFileResult = z.output<typeof foundFile>;
 export type RunOutputResult = z.output<typeof runOutputResult>;
 export type RunLog = z.output<typeof runLog>;
-export type RunResult = z.output<typeof runResult>;
+export type RunResult = z.output<typeof runResultSchema>;
 
 /**
  * Messages from the node to a handler. `prepare` creates the run's folder without starting anything; a `run` with
  * `isPrepared` follows unless the start is aborted. `follow` reattaches to a run that another handler started.
  */
-export type ToHandler =
+export type MessageToHandler =
   | { type: 'prepare'; spec: RunSpec }
   | { type: 'run' | 'follow'; spec: RunSpec; isPrepared?: boolean }
   | { type: 'cancel'; job: string; attempt: number }
@@ -327,7 +332,7 @@ export type ToHandler =
 const run = { job: z.string(), attempt: z.number().int().positive() };
 
 /** Schema of the messages from a handler to the node. */
-export const fromHandler = z.discriminatedUnion('type', [
+export const handlerMessageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ready') }),
   z.object({ type: z.literal('beat') }),
   z.object({ type: z.literal('started'), ...run, pid: z.number().int().nullable(), at: z.number().int() }),
@@ -338,10 +343,10 @@ export const fromHandler = z.discriminatedUnion('type', [
   z.object({ type: z.literal('waiting'), ...run }),
   /** Reports the run's current activity, for display to the user. */
   z.object({ type: z.literal('progress'), ...run, text: z.string().max(1000) }),
-  z.object({ type: z.literal('finished'), ...run, result: runResult }),
+  z.object({ type: z.literal('finished'), ...run, result: runResultSchema }),
 ]);
 
-export type FromHandler = z.output<typeof fromHandler>;
+export type MessageFromHandler = z.output<typeof handlerMessageSchema>;
 
 export interface RunEvents {
   started(at: number): void;
@@ -357,7 +362,7 @@ export interface RunEvents {
 }
 
 /** Slot and handler statistics of a job executor. */
-export interface ExecutorFigures {
+export interface ExecutorStats {
   slotsTaken: number;
   handlers: Record<'starting' | 'serving' | 'late', number>;
   /** Number of handlers that exited or were killed since the node started. */
@@ -365,16 +370,16 @@ export interface ExecutorFigures {
 }
 
 /** Runs jobs. Implemented by the pool of handler processes, and by fakes in tests. */
-export interface Executor {
+export interface JobExecutor {
   slots(): number;
   /** Returns the number of free slots, or 0 while no handler has a valid lease. */
   free(): number;
   /** Whether a run that needs no slot could start. If not implemented, such a run needs a free slot. */
   isReady?(): boolean;
   /** Returns statistics for metrics. Not implemented by executors without handler processes. */
-  figures?(): ExecutorFigures;
+  figures?(): ExecutorStats;
   /** Returns the mechanism that enforces resource limits on runs. */
-  bounds?(): Bounds['by'];
+  bounds?(): ResourceLimitBackend['by'];
   /** Reports whether this machine can isolate runs. Undefined for an executor that starts no processes. */
   isolationSupport?(): IsolationSupport | undefined;
   /** Reattaches to a run from before the node restarted. If not implemented, runs stop when the node does. */
@@ -392,7 +397,7 @@ export interface Executor {
 }
 
 /** Returns the paths of the standard files and subfolders in a run's folder. */
-export function runPaths(folder: string) {
+export function getRunFolderPaths(folder: string) {
   return {
     working: `${folder}/working`,
     outputs: `${folder}/outputs`,
@@ -420,4 +425,4 @@ export function runPaths(folder: string) {
 }
 
 /** Environment variable set in every process of a run, used to find processes that left the run's process group. */
-export const RUN_MARKER = 'GALAXY_JOB_FOLDER';
+export const RUN_MARKER_VARIABLE = 'GALAXY_JOB_FOLDER';

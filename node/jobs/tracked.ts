@@ -8,20 +8,20 @@
  */
 
 import type { LocalJobState } from '../data/datasets/job-state.js';
-import type { Destination } from './destination.js';
-import { describePosition, type JobNote, type JobQueue, type Queued } from './queue/queue.js';
+import type { JobDestination } from './destination.js';
+import { describeQueuePosition, type JobQueue, type JobQueueRecord, type QueuedJob } from './queue/queue.js';
 
-export type Phase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
+export type JobPhase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
 
 /**
  * Reasons to stop a run early, in increasing precedence. `cancelled`: the owner cancelled the job. `abandoned`: another
  * node will run the job again. `overtaken`: another node's outcome is already in the account log.
  */
-export const UNWANTED = ['cancelled', 'abandoned', 'overtaken'] as const;
-export type Unwanted = (typeof UNWANTED)[number];
+export const RUN_ABORT_REASONS = ['cancelled', 'abandoned', 'overtaken'] as const;
+export type RunAbortReason = (typeof RUN_ABORT_REASONS)[number];
 
-export interface TrackedJob extends Queued {
-  phase: Phase;
+export interface TrackedJob extends QueuedJob {
+  phase: JobPhase;
   reason: string;
   /** Whether `reason` is shown to the user as a notice, because the user can act on it or needs to know. */
   isHindered: boolean;
@@ -32,12 +32,12 @@ export interface TrackedJob extends Queued {
   /** Number of consecutive failures to record the job's start. */
   startFailures: number;
   /** Why the run is being stopped early. */
-  unwanted?: Unwanted;
-  note: JobNote;
+  unwanted?: RunAbortReason;
+  note: JobQueueRecord;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;
   /** The destination that the routing rules chose when the job was queued. Undefined for uploads. */
-  destination?: Destination | undefined;
+  destination?: JobDestination | undefined;
   /** When the dispatcher last took the job from the queue, in Unix milliseconds. */
   takenAt?: number;
   /** Name of the node that runs the job in a lent slot, while the phase is `elsewhere`. */
@@ -49,19 +49,22 @@ export interface TrackedJob extends Queued {
 }
 
 /** Number of lost attempts after which a job fails. */
-export const CRASHES_MAX = 3;
+export const JOB_CRASHES_MAX = 3;
 
-export function crashedTooOften(crashes: number, reason: string): string {
+export function tooManyCrashesMessage(crashes: number, reason: string): string {
   return `The job failed because its run was interrupted ${crashes} times. On the last attempt, ${reason}.`;
 }
 
-export function newTracked(note: JobNote, history: { attempt: number; crashes: number; tool?: string }): TrackedJob {
+export function createTrackedJob(
+  note: JobQueueRecord,
+  history: { attempt: number; crashes: number; tool?: string },
+): TrackedJob {
   const { account, job, order } = note;
   const fresh = { phase: 'waiting', reason: 'new', isHindered: false } as const;
   return { account, job, order, note, tool: '', startFailures: 0, ...fresh, ...history };
 }
 
-const STATES: Record<Phase, LocalJobState['state']> = {
+const STATES: Record<JobPhase, LocalJobState['state']> = {
   waiting: 'waiting',
   paused: 'paused',
   queued: 'queued',
@@ -71,11 +74,11 @@ const STATES: Record<Phase, LocalJobState['state']> = {
   elsewhere: 'waiting',
 };
 
-export function stateOf(phase: Phase, lender?: string): LocalJobState['state'] {
+export function phaseToJobState(phase: JobPhase, lender?: string): LocalJobState['state'] {
   return lender === undefined ? STATES[phase] : 'running';
 }
 
-export function describeTracked(
+export function describeTrackedJob(
   job: TrackedJob,
   queue: Pick<JobQueue<TrackedJob>, 'position'>,
   now: { running: number; slots: number; hindrance?: string | undefined },
@@ -84,8 +87,8 @@ export function describeTracked(
   const reason =
     position === undefined
       ? job.reason
-      : [describePosition(position, now.running, now.slots), now.hindrance, job.reason].filter(Boolean).join('; ');
-  const state = stateOf(job.phase, job.lender);
+      : [describeQueuePosition(position, now.running, now.slots), now.hindrance, job.reason].filter(Boolean).join('; ');
+  const state = phaseToJobState(job.phase, job.lender);
   return { state, reason, ...(job.isHindered ? { notice: asSentence(job.reason) } : {}) };
 }
 

@@ -6,14 +6,14 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import type { NetworkFacts } from './network-facts.js';
+import type { NetworkSnapshot } from './network-snapshot.js';
 
 const CHECK_TIMEOUT_MS = 2000;
 /** How long a failed check is cached, so that each sign-in does not wait for the timeout again. */
 const FAILURE_CACHE_MS = 30_000;
 
-export interface AddressCheckDeps {
-  facts(): Pick<NetworkFacts, 'url' | 'coordinatorSites'> | undefined;
+export interface NetworkUrlCheckDeps {
+  facts(): Pick<NetworkSnapshot, 'url' | 'coordinatorSites'> | undefined;
   fetch: typeof fetch;
   clock: Clock;
   logger: Logger;
@@ -23,7 +23,7 @@ export interface AddressCheckDeps {
  * Returns a function that reports whether the network's address is down. A network that never had a standby is not
  * checked.
  */
-export function createAddressCheck({ facts, fetch, clock, logger }: AddressCheckDeps): () => Promise<boolean> {
+export function createNetworkUrlCheck({ facts, fetch, clock, logger }: NetworkUrlCheckDeps): () => Promise<boolean> {
   let failure: { url: string; untilMs: number } | undefined;
   return async () => {
     const network = facts();

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import { locationSchema } from '../../protocol/trust/credential.js';
 
 const recordErrors = defineErrors('network', {
@@ -17,7 +17,7 @@ const recordErrors = defineErrors('network', {
 const NS = 'network';
 const KEY = 'record';
 
-export const networkRecord = z.object({
+export const networkRecordSchema = z.object({
   network: z.string(),
   /** The coordinator's PeerId. */
   coordinator: z.string(),
@@ -35,7 +35,7 @@ export const networkRecord = z.object({
   location: locationSchema.nullable(),
   joinedAt: z.number(),
 });
-export type NetworkRecord = z.output<typeof networkRecord>;
+export type NetworkRecord = z.output<typeof networkRecordSchema>;
 
 /**
  * Reads the stored network record, or returns undefined on a standalone node.
@@ -50,11 +50,11 @@ export async function readNetworkRecord(store: Pick<Store, 'get'>): Promise<Netw
   } catch (cause) {
     throw recordErrors('damaged-record', { reason: 'it is not JSON' }, { cause });
   }
-  const { data, problem } = check(networkRecord, value);
-  if (problem !== undefined) throw recordErrors('damaged-record', { reason: sentenceOf(problem) });
+  const { data, problem } = validateWithSchema(networkRecordSchema, value);
+  if (problem !== undefined) throw recordErrors('damaged-record', { reason: formatSchemaProblem(problem) });
   return data;
 }
 
 export async function writeNetworkRecord(store: Store, record: NetworkRecord): Promise<void> {
-  await store.commit([{ ns: NS, key: KEY, value: JSON.stringify(networkRecord.parse(record)) }]);
+  await store.commit([{ ns: NS, key: KEY, value: JSON.stringify(networkRecordSchema.parse(record)) }]);
 }

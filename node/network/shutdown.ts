@@ -3,13 +3,13 @@
  * with a failure, because an operator may take success to mean that the data folder can be deleted.
  */
 
-import { type Clock, nextTurn } from '../../protocol/runtime/clock.js';
+import { type Clock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { Drain, DrainState } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
-import type { Current, NetworkShutdown } from './neighbours.js';
+import type { NetworkClientRef, NetworkShutdownControl } from './network-client.js';
 
 /** The commands that exit the process. The exit waits until their responses have been sent. */
 const EXITING_COMMANDS: ReadonlySet<string> = new Set(['drain', 'away']);
@@ -17,7 +17,7 @@ const RESPONSE_MS_MAX = 60_000;
 
 type TerminateMode = 'away' | 'drain';
 
-export interface TerminateState {
+export interface SigtermContext {
   isMember: boolean;
   isGoingAway: boolean;
   drain: DrainState;
@@ -28,7 +28,7 @@ export interface TerminateState {
 }
 
 /** Decides what SIGTERM does. `interrupt` stops the node and reports its drain as unfinished. */
-export function decideTermination(state: TerminateState): TerminateMode | 'stop' | 'interrupt' {
+export function chooseSigtermAction(state: SigtermContext): TerminateMode | 'stop' | 'interrupt' {
   if (!state.isMember) return 'stop';
   const mode = state.configured ?? state.folderDefault ?? 'drain';
   const goesAway = state.isGoingAway || (mode === 'away' && state.drain !== 'drained');
@@ -39,7 +39,7 @@ export function decideTermination(state: TerminateState): TerminateMode | 'stop'
 
 export interface ShutdownDeps {
   drain: Pick<Drain, 'state' | 'done' | 'stop' | 'ensure' | 'outcome'>;
-  neighbours: Current<NetworkShutdown>;
+  neighbours: NetworkClientRef<NetworkShutdownControl>;
   lifecycle: Pick<Lifecycle, 'stop'>;
   clock: Clock;
 }
@@ -92,7 +92,7 @@ export class Shutdown {
   async terminate(): Promise<void> {
     const { drain, neighbours, lifecycle } = this.deps;
     const { absence } = neighbours.now;
-    const action = decideTermination({
+    const action = chooseSigtermAction({
       isMember: absence !== undefined,
       isGoingAway: absence?.isGoing ?? false,
       drain: drain.state,
@@ -108,7 +108,9 @@ export class Shutdown {
   /** Handles the `stop` command. */
   stopAfterResponse(): void {
     const { drain } = this.deps;
-    void nextTurn().then(() => (drain.state === 'draining' ? void this.interrupt().catch(() => {}) : this.resolve()));
+    void yieldToEventLoop().then(() =>
+      drain.state === 'draining' ? void this.interrupt().catch(() => {}) : this.resolve(),
+    );
   }
 
   /** Asks the process to exit successfully, at the end of the `away` command. */
@@ -142,7 +144,7 @@ export class Shutdown {
   private async interrupt(): Promise<never> {
     // A waiting `drain` command must get its response before the control socket closes.
     await this.deps.drain.stop();
-    await nextTurn();
+    await yieldToEventLoop();
     await this.deps.lifecycle.stop();
     const error = drainErrors('interrupted');
     this.reject(error);

@@ -5,13 +5,13 @@
 
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
-import type { Current, NetworkStartup } from './neighbours.js';
+import type { NetworkClientRef, NetworkStartupSignals } from './network-client.js';
 
 /** Maximum time that requests wait for the first attempt to register with the coordinator. */
 const FIRST_REGISTRATION_WAIT_MS = 8000;
 
 interface StartupDeps {
-  neighbours: Current<NetworkStartup>;
+  neighbours: NetworkClientRef<NetworkStartupSignals>;
   clock: Clock;
   /** The background work queues, which are opened once the home of every account is known. */
   queues: { open(): void }[];
@@ -19,7 +19,12 @@ interface StartupDeps {
   openRequests(): void;
 }
 
-export async function openWhenChecked({ neighbours, clock, queues, openRequests }: StartupDeps): Promise<void> {
+export async function startServingAfterHomeCheck({
+  neighbours,
+  clock,
+  queues,
+  openRequests,
+}: StartupDeps): Promise<void> {
   await waitAtMost(clock, FIRST_REGISTRATION_WAIT_MS, neighbours.now.tried);
   void neighbours.now.whenChecked().then(() => {
     for (const queue of queues) queue.open();

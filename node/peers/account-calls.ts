@@ -5,33 +5,35 @@
 
 import type { LandingContent } from '../../protocol/account/kinds/landing.js';
 import { accountCalls, type RestrictionChange } from '../../protocol/calls/account.js';
-import { administerCall, type UserAction, type UserActionResult } from '../../protocol/calls/administration.js';
+import { administerUserCall, type UserAction, type UserActionResult } from '../../protocol/calls/administration.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
-import type { SignedIn } from '../accounts/accounts.js';
-import type { PasswordLinks, PasswordsElsewhere } from '../accounts/auth/password-links.js';
+import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import type { SignInResult } from '../accounts/accounts.js';
+import type { AnonymousUsers, RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
+import type { PasswordResetLinks, RemotePasswordReset } from '../accounts/auth/password-links.js';
 import { accountErrors } from '../accounts/errors.js';
-import type { Entrance, EntranceElsewhere } from '../accounts/openid/entrance.js';
-import type { Visitors, VisitorsElsewhere } from '../accounts/visitors.js';
-import type { LandingQuestion, Landings, LandingsElsewhere } from '../data/landings/landings.js';
+import type { OpenIdSignIn, RemoteOpenIdSignIn } from '../accounts/openid/sign-in.js';
+import type { LandingQuery, LandingRequests, RemoteLandings } from '../data/landings/landings.js';
 import type { CopyRestrictions } from '../data/sharing/copy-restrictions.js';
-import type { LogCourier } from '../network/homes/gathering.js';
-import type { SecondHolder } from '../network/replication/second-holder.js';
+import type { AccountLogTransport } from '../network/homes/log-collector.js';
+import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
 
-export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, VisitorsElsewhere, LandingsElsewhere {
+export class AccountCalls
+  implements RemotePasswordReset, RemoteOpenIdSignIn, RemoteAnonymousDataImporter, RemoteLandings
+{
   constructor(
     private readonly deps: {
       host: Pick<Host, 'handle' | 'openStream'>;
-      passwords: Pick<PasswordLinks, 'mailTo' | 'choose'>;
-      entrance: Pick<Entrance, 'enter'>;
-      visitors: Pick<Visitors, 'takeIn'>;
-      landings: Pick<Landings, 'answer'>;
+      passwords: Pick<PasswordResetLinks, 'mailTo' | 'choose'>;
+      entrance: Pick<OpenIdSignIn, 'enter'>;
+      visitors: Pick<AnonymousUsers, 'takeIn'>;
+      landings: Pick<LandingRequests, 'answer'>;
       copies?: Pick<CopyRestrictions, 'inLibrariesOf'>;
-      secondHolder?: Pick<SecondHolder, 'wrap'> | undefined;
+      secondHolder?: Pick<WriteConfirmationWaiter, 'wrap'> | undefined;
       administer?: (peer: string, account: string, action: UserAction) => Promise<UserActionResult<UserAction>>;
-      courier: Pick<LogCourier, 'pull'>;
+      courier: Pick<AccountLogTransport, 'pull'>;
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
       /** Returns the PeerId of the account's home node, or undefined if it is unknown. */
@@ -45,35 +47,35 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
   async serve(): Promise<void> {
     const { passwords, entrance, visitors, landings, courier } = this.deps;
     const calls = [
-      answer(accountCalls.sendLink, async ({ account }) => {
+      defineRpcHandler(accountCalls.sendLink, async ({ account }) => {
         this.assertHome(account);
         await passwords.mailTo(account);
         return {};
       }),
-      answer(accountCalls.choosePassword, async ({ account, link, password }) => {
+      defineRpcHandler(accountCalls.choosePassword, async ({ account, link, password }) => {
         // Never forward the call: two nodes that each consider the other the home would loop.
         this.assertHome(account);
         return toSignInResponse(await passwords.choose(link, password));
       }),
-      answer(accountCalls.enter, async ({ account, ...credentials }) => {
+      defineRpcHandler(accountCalls.enter, async ({ account, ...credentials }) => {
         this.assertHome(account);
         return toSignInResponse(await entrance.enter(account, credentials));
       }),
-      answer(accountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
+      defineRpcHandler(accountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
         this.assertHome(account);
         await courier.pull(peer, visitor, signal);
         await visitors.takeIn(visitor, account);
         return {};
       }),
-      answer(accountCalls.landing, async (request) => {
+      defineRpcHandler(accountCalls.landing, async (request) => {
         const content = await landings.answer(request);
         return content === undefined ? {} : { content };
       }),
-      answer(administerCall, async ({ account, action }, { peer }) => {
+      defineRpcHandler(administerUserCall, async ({ account, action }, { peer }) => {
         if (this.deps.administer === undefined) throw accountErrors('elsewhere');
         return this.deps.administer(peer, account, action);
       }),
-      answer(accountCalls.restrictCopies, async ({ account, changes }) => {
+      defineRpcHandler(accountCalls.restrictCopies, async ({ account, changes }) => {
         this.assertHome(account);
         if (this.deps.copies === undefined) throw accountErrors('elsewhere');
         await this.deps.copies.inLibrariesOf(account, changes);
@@ -87,7 +89,7 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
   }
 
   async sendLink(account: string): Promise<void> {
-    await call(this.deps.host, await this.home(account), accountCalls.sendLink, { account });
+    await callPeer(this.deps.host, await this.home(account), accountCalls.sendLink, { account });
   }
 
   async choose(
@@ -96,28 +98,28 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
     password: string,
   ): Promise<{ home: string; handOff: string | undefined }> {
     const home = await this.home(account);
-    const { handOff } = await call(this.deps.host, home, accountCalls.choosePassword, { account, link, password });
+    const { handOff } = await callPeer(this.deps.host, home, accountCalls.choosePassword, { account, link, password });
     return { home, handOff };
   }
 
-  async enter(account: string, credentials: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn> {
+  async enter(account: string, credentials: { issuer: string; idToken: string; nonce: string }): Promise<SignInResult> {
     const home = await this.home(account);
-    const { handOff } = await call(this.deps.host, home, accountCalls.enter, { account, ...credentials });
+    const { handOff } = await callPeer(this.deps.host, home, accountCalls.enter, { account, ...credentials });
     return { account, here: false, home, ...(handOff === undefined ? {} : { handOff }) };
   }
 
   async takeVisitor(account: string, visitor: string): Promise<void> {
-    await call(this.deps.host, await this.home(account), accountCalls.takeVisitor, { account, visitor });
+    await callPeer(this.deps.host, await this.home(account), accountCalls.takeVisitor, { account, visitor });
   }
 
-  async landing(node: number, request: LandingQuestion): Promise<LandingContent | undefined> {
+  async landing(node: number, request: LandingQuery): Promise<LandingContent | undefined> {
     const peer = this.deps.member(node);
     if (peer === undefined) return undefined;
-    return (await call(this.deps.host, peer, accountCalls.landing, request)).content;
+    return (await callPeer(this.deps.host, peer, accountCalls.landing, request)).content;
   }
 
   async restrictCopies(account: string, changes: RestrictionChange[]): Promise<void> {
-    await call(this.deps.host, await this.home(account), accountCalls.restrictCopies, { account, changes });
+    await callPeer(this.deps.host, await this.home(account), accountCalls.restrictCopies, { account, changes });
   }
 
   private assertHome(account: string): void {
@@ -131,6 +133,6 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
   }
 }
 
-function toSignInResponse({ home, handOff }: SignedIn) {
+function toSignInResponse({ home, handOff }: SignInResult) {
   return { home, ...(handOff === undefined ? {} : { handOff }) };
 }

@@ -3,17 +3,17 @@
  * permanent; others are opened on demand and closed when idle. In a network of up to fifty nodes, all members are
  * contacts.
  */
-import { type Candidate, chooseContacts } from '../../protocol/membership/contacts.js';
+import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import { backoffMs, pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
-import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import { backoffMs, getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
+import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const DIAL_MS = 8000;
 const CONCURRENT_DIALS_MAX = 8;
@@ -35,11 +35,11 @@ const STREAM_PRUNE_THRESHOLD = 100;
 /** A stream that keeps its connection from counting as idle until it closes. */
 type Use = Pick<ByteStream, 'closed'>;
 
-export interface Dialled extends Candidate {
+export interface DialableMember extends GossipContactCandidate {
   addresses: readonly string[];
 }
 
-export interface ContactsDeps {
+export interface PeerConnectionManagerDeps {
   host: Pick<Host, 'connect' | 'isConnected' | 'onPeer' | 'peerId'> & Partial<Pick<Host, 'disconnect'>>;
   clock: Clock;
   random: Random;
@@ -47,7 +47,7 @@ export interface ContactsDeps {
   /** This node's institution. */
   domain: () => string;
   /** Members that may be dialled. */
-  members: () => readonly Dialled[];
+  members: () => readonly DialableMember[];
   /** Called when a connection opens or closes, or a peer's dial backoff expires. */
   onChange: () => void;
 }
@@ -71,23 +71,23 @@ export interface LostContact {
   isRefused: boolean;
 }
 
-export class Contacts implements Part {
+export class PeerConnectionManager implements LifecycleService {
   private readonly connections = new Map<string, ConnectionState>();
   /** The dials in progress. Callers share a dial, so that it counts as a single failure. */
   private readonly dials = new Map<string, Promise<void>>();
   /** The backoff timers of non-contact members whose last dial failed. */
   private readonly backoffTimers = new Map<string, Cancel>();
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly releases: Cancel[] = [];
   private readonly losses = new Listeners<LostContact>();
   private readonly choices = new Listeners<readonly string[]>();
-  private members = new Map<string, Dialled>();
+  private members = new Map<string, DialableMember>();
   private chosen: ReadonlySet<string> = new Set();
 
-  constructor(private readonly deps: ContactsDeps) {
-    this.background = new Background({ log: deps.log });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: PeerConnectionManagerDeps) {
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -128,7 +128,7 @@ export class Contacts implements Part {
     const candidates = [...this.members.values()].map((member) =>
       this.isOutOfReach(member.peer) ? { ...member, isWell: false } : member,
     );
-    const chosen = chooseContacts({ peer: host.peerId, domain: domain() }, candidates);
+    const chosen = chooseGossipContacts({ peer: host.peerId, domain: domain() }, candidates);
     const isSame = chosen.length === this.chosen.size && chosen.every((peer) => this.chosen.has(peer));
     if (!isSame) {
       this.chosen = new Set(chosen);
@@ -172,7 +172,7 @@ export class Contacts implements Part {
     const member = this.members.get(peer);
     if (host.isConnected(peer) || member === undefined || !this.canReach(peer)) return;
     // The dial continues if the caller aborts, or an unresponsive machine would never be marked as failed.
-    await orAborted(this.dials.get(peer) ?? this.dial(member), signal);
+    await raceWithAbortSignal(this.dials.get(peer) ?? this.dial(member), signal);
   }
 
   /** Registers an open stream, so that its connection does not count as idle. */
@@ -237,7 +237,7 @@ export class Contacts implements Part {
     while (!signal.aborted) {
       const now = this.deps.clock.monotonic();
       let next = Number.POSITIVE_INFINITY;
-      const due: { member: Dialled; line: ConnectionState }[] = [];
+      const due: { member: DialableMember; line: ConnectionState }[] = [];
       for (const peer of this.chosen) {
         const member = this.members.get(peer);
         if (member === undefined || member.addresses.length === 0) continue;
@@ -256,7 +256,7 @@ export class Contacts implements Part {
   }
 
   /** Dials a member and records any failure, so that callers need not await the result. */
-  private dial({ peer, addresses }: Dialled): Promise<void> {
+  private dial({ peer, addresses }: DialableMember): Promise<void> {
     const { clock, host } = this.deps;
     const { signal } = this.background;
     const line = this.connection(peer);
@@ -286,7 +286,7 @@ export class Contacts implements Part {
     log.debug({ peer, reason: describeError(error) }, 'failed to dial a peer');
     line.failures += 1;
     const isContact = this.chosen.has(peer);
-    const delayMs = pauseAfter(line.failures, DIAL_BACKOFF);
+    const delayMs = getExponentialDelayMs(line.failures, DIAL_BACKOFF);
     line.nextDialAt = clock.monotonic() + (isContact ? backoffMs(line.failures + 1, random.float()) : delayMs);
     if (line.isLost && isContact) {
       line.isLost = false;
@@ -325,7 +325,7 @@ export class Contacts implements Part {
   }
 }
 
-function shouldRedialNow(before: Dialled | undefined, now: Dialled): boolean {
+function shouldRedialNow(before: DialableMember | undefined, now: DialableMember): boolean {
   return before === undefined || (now.isWell && !before.isWell) || before.addresses.join() !== now.addresses.join();
 }
 
@@ -346,7 +346,7 @@ function isConnectionRefused(error: unknown): boolean {
 }
 
 /** Wraps a host so that opening a stream first dials the peer if it is not connected. */
-export function dialOnDemand(host: Host, contacts: () => Pick<Contacts, 'reach' | 'use' | 'unuse'>): Host {
+export function dialOnDemand(host: Host, contacts: () => Pick<PeerConnectionManager, 'reach' | 'use' | 'unuse'>): Host {
   return {
     peerId: host.peerId,
     clock: host.clock,

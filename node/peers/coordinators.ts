@@ -1,35 +1,40 @@
 /**
  * Tracks the coordinator's active and standby machines. Stores the newest signed coordinator list, shares it with
- * members, and rejects a coordinator of an earlier term. See docs/protocol/standby.md.
+ * members, and rejects a coordinator of an earlier term. See docs/design/protocol/standby.md.
  */
 
-import { depositCalls, firstStandbyPage, rosterCall, standbyErrors } from '../../protocol/calls/standby.js';
+import {
+  directoryChangeEscrowCalls,
+  exchangeCoordinatorListCall,
+  firstStandbyPage,
+  standbyErrors,
+} from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import type { Roster } from '../../protocol/trust/roster.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
 import {
-  activeSeatOf,
-  checkRoster,
-  isNewerRoster,
-  isOrWasSeat,
-  SOLE_SEAT,
-  standbySeatOf,
-} from '../../protocol/trust/roster.js';
-import type { AnsweredCall } from '../../protocol/wire/rpc.js';
-import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
+  getActiveCoordinatorEntry,
+  getStandbyCoordinatorEntry,
+  isNewerCoordinatorList,
+  isOrWasCoordinatorMachine,
+  SINGLE_COORDINATOR_NUMBER,
+  verifyCoordinatorList,
+} from '../../protocol/trust/coordinator-list.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import type { RpcHandler } from '../../protocol/wire/rpc.js';
+import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { HeldDeposits } from './deposits.js';
+import { StandbyChangeStore } from './deposits.js';
 
 const KEY = 'newest';
 
-export interface CoordinatorsDeps {
+export interface CoordinatorListTrackerDeps {
   host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'disconnect'>;
   members: Pick<MemberList, 'network' | 'coordinator' | 'get'>;
   store: Store;
@@ -39,27 +44,27 @@ export interface CoordinatorsDeps {
   log: Logger;
 }
 
-export class Coordinators implements Part {
-  roster: Roster | undefined;
+export class CoordinatorListTracker implements LifecycleService {
+  roster: SignedCoordinatorList | undefined;
   /**
    * Serialises coordinator list updates and deposits, so that no deposit of an old term is stored after a new term has
    * collected them.
    */
-  private readonly mutex = new Limit(1);
-  private readonly deposits: HeldDeposits;
-  private readonly background: Background;
+  private readonly mutex = new Semaphore(1);
+  private readonly deposits: StandbyChangeStore;
+  private readonly background: BackgroundTasks;
   private failures = 0;
   private release: Cancel | undefined;
 
-  constructor(private readonly deps: CoordinatorsDeps) {
-    this.deposits = new HeldDeposits(deps.store);
-    this.background = new Background(deps);
+  constructor(private readonly deps: CoordinatorListTrackerDeps) {
+    this.deposits = new StandbyChangeStore(deps.store);
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
     const { store, members, host } = this.deps;
     const stored = await store.get(NODE_NAMESPACE.roster, KEY);
-    this.roster = stored && checkRoster(Buffer.from(stored).toString('utf8'), members);
+    this.roster = stored && verifyCoordinatorList(Buffer.from(stored).toString('utf8'), members);
     await this.deposits.start();
     await serveCalls(this.deps, 'standby', this.createHandlers());
     this.release = host.onPeer(({ peer, connected }) => {
@@ -74,11 +79,11 @@ export class Coordinators implements Part {
 
   /** Whether the network has or had a standby, so that two machines may use the coordinator's PeerId. */
   get hasSeats(): boolean {
-    return this.roster !== undefined && this.roster.active !== SOLE_SEAT;
+    return this.roster !== undefined && this.roster.active !== SINGLE_COORDINATOR_NUMBER;
   }
 
   isSeat(peer: string): boolean {
-    return isOrWasSeat(this.roster, peer);
+    return isOrWasCoordinatorMachine(this.roster, peer);
   }
 
   /**
@@ -86,8 +91,8 @@ export class Coordinators implements Part {
    * cannot mask the other.
    */
   addresses(kind: 'addresses' | 'lobby', lastUsed: readonly string[] = []): string[] {
-    const active = activeSeatOf(this.roster)?.[kind] ?? [];
-    const standby = standbySeatOf(this.roster)?.[kind] ?? [];
+    const active = getActiveCoordinatorEntry(this.roster)?.[kind] ?? [];
+    const standby = getStandbyCoordinatorEntry(this.roster)?.[kind] ?? [];
     // A standby does not listen on its lobby (the address for non-members), so all lobby addresses can be dialled
     // together.
     if (kind === 'lobby') return [...new Set([...active, ...standby, ...lastUsed])];
@@ -115,7 +120,7 @@ export class Coordinators implements Part {
     });
   }
 
-  private createHandlers(): AnsweredCall[] {
+  private createHandlers(): RpcHandler[] {
     const { deposits } = this;
     const fenced = <T>(roster: string, peer: string, work: () => Promise<T>) =>
       this.mutex.run(async () => {
@@ -124,19 +129,19 @@ export class Coordinators implements Part {
         return work();
       });
     return [
-      answer(rosterCall, async ({ roster }, { peer }) => {
+      defineRpcHandler(exchangeCoordinatorListCall, async ({ roster }, { peer }) => {
         if (roster !== undefined) await this.mutex.run(() => this.storeIfNewer(roster, peer));
         if (peer === this.deps.members.coordinator) this.deps.onFound();
         return { roster: this.roster?.token };
       }),
-      answer(depositCalls.put, async ({ roster, ...deposit }, { peer }) => {
+      defineRpcHandler(directoryChangeEscrowCalls.put, async ({ roster, ...deposit }, { peer }) => {
         await fenced(roster, peer, () => deposits.put(deposit));
         return {};
       }),
-      answer(depositCalls.collect, async ({ roster, after }, { peer }) => ({
+      defineRpcHandler(directoryChangeEscrowCalls.collect, async ({ roster, after }, { peer }) => ({
         deposits: await fenced(roster, peer, () => firstStandbyPage(deposits.after(after))),
       })),
-      answer(depositCalls.release, async ({ roster, through }, { peer }) => {
+      defineRpcHandler(directoryChangeEscrowCalls.release, async ({ roster, through }, { peer }) => {
         await fenced(roster, peer, () => deposits.release(through));
         return {};
       }),
@@ -152,14 +157,16 @@ export class Coordinators implements Part {
   private async storeIfNewer(token: string, from: string): Promise<number> {
     const { store, members, host, log } = this.deps;
     const before = this.roster;
-    const roster = token === before?.token ? before : checkRoster(token, members);
-    if (!isNewerRoster(roster, before)) return roster.term;
+    const roster = token === before?.token ? before : verifyCoordinatorList(token, members);
+    if (!isNewerCoordinatorList(roster, before)) return roster.term;
     await store.commit([{ ns: NODE_NAMESPACE.roster, key: KEY, value: token }]);
     this.roster = roster;
     this.failures = 0;
     log.info({ term: roster.term, seat: roster.active }, "stored a newer list of the coordinator's addresses");
     const isTakeover =
-      before !== undefined && roster.term > before.term && (this.hasSeats || before.active !== SOLE_SEAT);
+      before !== undefined &&
+      roster.term > before.term &&
+      (this.hasSeats || before.active !== SINGLE_COORDINATOR_NUMBER);
     if (isTakeover && from !== members.coordinator) await host.disconnect(members.coordinator);
     // Push the new list, because members still registered with the former coordinator would not request it.
     if (isTakeover) for (const peer of this.connectedMembers()) if (peer !== from) this.exchange(peer);
@@ -175,7 +182,13 @@ export class Coordinators implements Part {
     const { host, log } = this.deps;
     this.background.run('exchange coordinator lists', async (signal) => {
       try {
-        const { roster } = await call(host, peer, rosterCall, { roster: this.roster?.token }, signal);
+        const { roster } = await callPeer(
+          host,
+          peer,
+          exchangeCoordinatorListCall,
+          { roster: this.roster?.token },
+          signal,
+        );
         if (roster !== undefined) await this.mutex.run(() => this.storeIfNewer(roster, peer));
       } catch (error) {
         log.debug({ peer, reason: describeError(error) }, 'failed to exchange coordinator lists with a peer');

@@ -3,9 +3,9 @@
  * offline.
  */
 
-import type { Deposit } from '../../protocol/calls/standby.js';
+import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
-import { numberKey } from '../../protocol/log/namespaces.js';
+import { toSortableKey } from '../../protocol/log/namespaces.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
@@ -14,7 +14,7 @@ const NS = NODE_NAMESPACE.deposits;
 const CHARS_MAX = 128 * 2 ** 20;
 
 /** The encrypted directory changes stored for an offline standby. Not safe for concurrent calls. */
-export class HeldDeposits {
+export class StandbyChangeStore {
   private chars = 0;
 
   constructor(private readonly store: Store) {}
@@ -28,20 +28,20 @@ export class HeldDeposits {
    * Stores one encrypted directory change.
    * @throws `standby/deposits-full`
    */
-  async put({ number, sealed }: Deposit): Promise<void> {
+  async put({ number, sealed }: EncryptedDirectoryChange): Promise<void> {
     if (this.chars + sealed.length > CHARS_MAX) throw standbyErrors('deposits-full');
-    await this.store.commit([{ ns: NS, key: numberKey(number), value: sealed }]);
+    await this.store.commit([{ ns: NS, key: toSortableKey(number), value: sealed }]);
     this.chars += sealed.length;
   }
 
-  async *after(number: number): AsyncIterable<Deposit> {
-    for await (const [key, value] of this.store.iterate(NS, { gt: numberKey(number) })) {
+  async *after(number: number): AsyncIterable<EncryptedDirectoryChange> {
+    for await (const [key, value] of this.store.iterate(NS, { gt: toSortableKey(number) })) {
       yield { number: Number(key), sealed: Buffer.from(value).toString('utf8') };
     }
   }
 
   async release(through: number): Promise<void> {
-    await deleteRows(this.store, NS, { lte: numberKey(through) });
+    await deleteRows(this.store, NS, { lte: toSortableKey(through) });
     await this.start();
   }
 }
@@ -50,7 +50,7 @@ export class HeldDeposits {
  * Blocks a downgrade while this node stores changes for the standby, because 0.2.0 would not return them after a
  * takeover.
  */
-export async function depositObstacles(store: Store): Promise<string[]> {
+export async function findDepositDowngradeBlockers(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(NS, { limit: 1 })) {
     return [
       "it stores changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",

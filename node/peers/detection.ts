@@ -4,35 +4,41 @@
  * coordinator's view applies.
  */
 import {
-  type Announcement,
-  changesTopic,
-  decodeChange,
-  encodeChange,
-  isOtherSpace,
+  decodeMembershipGossip,
+  encodeMembershipGossip,
+  isSignificantFreeSpaceChange,
   issueAnnouncement,
-  openAnnouncement,
+  type MemberAnnouncement,
+  membershipGossipTopic,
+  verifyMemberAnnouncement,
 } from '../../protocol/membership/announcement.js';
-import { DETECTOR_TICK_MS, Detector, type Effect, PROBE_MS, type Word } from '../../protocol/membership/detector.js';
+import { MemberAnnouncementStore, syncAnnouncementsCall } from '../../protocol/membership/announcement-store.js';
+import {
+  DETECTOR_TICK_MS,
+  FailureDetector,
+  type FailureDetectorAction,
+  LIVENESS_PROBE_TIMEOUT_MS,
+  type MemberLivenessClaim,
+} from '../../protocol/membership/detector.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
-import { Standings, standingsCall } from '../../protocol/membership/standings.js';
 import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { GossipVerdict, Host } from '../../protocol/runtime/p2p/host.js';
+import type { GossipValidationResult, Host } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { type AnsweredCall, answer, call } from '../../protocol/wire/rpc.js';
-import type { Contacts } from './contacts.js';
+import { callPeer, defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
+import type { PeerConnectionManager } from './contacts.js';
 
 /** The libp2p ping protocol, used for probes because members of every version support it. */
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
 /** Timeout of a ping. Generous, because a late response still counts and the detector applies its own deadline. */
-const PING_WAIT_MS = 10 * PROBE_MS;
+const PING_WAIT_MS = 10 * LIVENESS_PROBE_TIMEOUT_MS;
 const STATUS_POLL_MS = 1000;
 /** Minimum interval between announcements in which only the free space has changed. */
 const SPACE_EVERY_MS = 60_000;
@@ -43,44 +49,44 @@ const GOSSIP_FIRST_MS = 100;
 /** Maximum number of response pages in one state exchange with a peer. The rest follows in the next exchange. */
 const EXCHANGE_PAGES_MAX = 40;
 
-export type Saying = Omit<Announcement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
+export type OwnAnnouncedStatus = Omit<MemberAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
-export interface DetectionDeps {
+export interface FailureDetectionServiceDeps {
   host: Pick<Host, 'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'onPeer' | 'connectedPeers'>;
   signer: Signer;
   members: Pick<MemberList, 'admits' | 'get' | 'onChange'>;
-  contacts: Pick<Contacts, 'onChosen' | 'onLost'>;
+  contacts: Pick<PeerConnectionManager, 'onChosen' | 'onLost'>;
   clock: Clock;
   random: Random;
   log: Logger;
   /** Returns the status that this node announces to the members. */
-  saying: () => Saying;
+  saying: () => OwnAnnouncedStatus;
 }
 
-export class Detection implements Part {
-  private readonly detector: Detector;
-  private readonly standings = new Standings();
-  private readonly background: Background;
+export class FailureDetectionService implements LifecycleService {
+  private readonly detector: FailureDetector;
+  private readonly standings = new MemberAnnouncementStore();
+  private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
   private readonly listeners = new Listeners<string>();
   private sequence = 0;
   private refutation = 0;
   private isLeaving = false;
-  private announced: { saying: Saying; token: string; at: number } | undefined;
+  private announced: { saying: OwnAnnouncedStatus; token: string; at: number } | undefined;
 
   constructor(
-    private readonly deps: DetectionDeps,
+    private readonly deps: FailureDetectionServiceDeps,
     private readonly options: { network: string },
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
     const random = () => deps.random.float();
-    this.detector = new Detector({ self: deps.host.peerId, random }, deps.clock.monotonic());
+    this.detector = new FailureDetector({ self: deps.host.peerId, random }, deps.clock.monotonic());
   }
 
   async start(): Promise<void> {
     const { host, members, contacts, clock } = this.deps;
     host.subscribe(
-      changesTopic(this.options.network),
+      membershipGossipTopic(this.options.network),
       (from, bytes) => this.validateGossip(from, bytes),
       (from, bytes) => this.onGossip(from, bytes),
     );
@@ -130,13 +136,13 @@ export class Detection implements Part {
   }
 
   /** Returns the members' view of a peer's liveness, or undefined if nothing is known about the peer. */
-  get(peer: string): { liveness: Liveness; reason: string; announcement: Announcement | undefined } | undefined {
+  get(peer: string): { liveness: Liveness; reason: string; announcement: MemberAnnouncement | undefined } | undefined {
     const known = this.detector.get(peer);
     return known && { liveness: known.liveness, reason: known.reason, announcement: this.standings.get(peer) };
   }
 
   /** Records a heartbeat from a peer of an older version, which sends no announcements. */
-  heard(heartbeat: Pick<Word, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
+  heard(heartbeat: Pick<MemberLivenessClaim, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
     if (this.standings.get(heartbeat.peer)?.boot === heartbeat.boot) return;
     this.applyEffects(this.detector.announced({ ...heartbeat, refutation: 0 }));
   }
@@ -146,8 +152,8 @@ export class Detection implements Part {
   }
 
   /** Returns the handler for state exchanges, to be served under `/galaxy/members/1`. */
-  call(): AnsweredCall {
-    return answer(standingsCall, async ({ announcement, accusations, groups }, { peer }) => {
+  call(): RpcHandler {
+    return defineRpcHandler(syncAnnouncementsCall, async ({ announcement, accusations, groups }, { peer }) => {
       this.learn(announcement, true);
       for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
       const { announcements, hasMore } = this.standings.beyond(groups);
@@ -160,19 +166,19 @@ export class Detection implements Part {
     this.standings.forget(peer);
   }
 
-  private validateGossip(from: string, bytes: Uint8Array): GossipVerdict {
+  private validateGossip(from: string, bytes: Uint8Array): GossipValidationResult {
     const { members, clock, host } = this.deps;
     const now = clock.now();
     if (!members.admits(from, now)) return 'ignore';
     try {
-      const change = decodeChange(bytes);
+      const change = decodeMembershipGossip(bytes);
       if ('accusation' in change) {
         const { accusation } = change;
         if (accusation.peer !== host.peerId && members.get(accusation.peer) === undefined) return 'ignore';
         return this.detector.isAccusationNews(from, accusation) ? 'accept' : 'ignore';
       }
       if (this.standings.has(change.announcement)) return 'ignore';
-      const announcement = openAnnouncement(change.announcement, this.options.network);
+      const announcement = verifyMemberAnnouncement(change.announcement, this.options.network);
       if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return 'ignore';
       return this.detector.isNews(announcement) ? 'accept' : 'ignore';
     } catch {
@@ -182,7 +188,7 @@ export class Detection implements Part {
 
   private onGossip(from: string, bytes: Uint8Array): void {
     if (from === this.deps.host.peerId) return;
-    const change = decodeChange(bytes);
+    const change = decodeMembershipGossip(bytes);
     if ('accusation' in change) this.applyEffects(this.detector.accused(from, change.accusation));
     else this.learn(change.announcement, false);
   }
@@ -193,21 +199,21 @@ export class Detection implements Part {
    */
   private learn(token: string, shouldGossip: boolean): void {
     if (this.standings.has(token)) return;
-    const announcement = openAnnouncement(token, this.options.network);
+    const announcement = verifyMemberAnnouncement(token, this.options.network);
     const { members, host } = this.deps;
     if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return;
     if (!this.detector.isNews(announcement)) return;
     this.standings.keep(announcement, token);
     this.applyEffects(this.detector.announced(announcement));
     this.notify(announcement.peer);
-    if (shouldGossip) this.publishLater(encodeChange({ announcement: token }));
+    if (shouldGossip) this.publishLater(encodeMembershipGossip({ announcement: token }));
   }
 
-  private applyEffects(effects: readonly Effect[]): void {
+  private applyEffects(effects: readonly FailureDetectorAction[]): void {
     for (const effect of effects) {
       if (effect.do === 'probe') this.background.run('probe', () => this.probe(effect.peer));
       else if (effect.do === 'compare') this.background.run('compare', (signal) => this.compare(effect.peer, signal));
-      else if (effect.do === 'accuse') this.publishLater(encodeChange({ accusation: effect.accusation }));
+      else if (effect.do === 'accuse') this.publishLater(encodeMembershipGossip({ accusation: effect.accusation }));
       else if (effect.do === 'refute') this.refute(effect.above);
       else if (effect.do === 'warn') this.refute(this.refutation);
       else {
@@ -252,7 +258,14 @@ export class Detection implements Part {
           accusations: this.detector.accusations().filter((one) => one.peer === peer),
           groups: this.standings.groups(),
         };
-        const { announcements, accusations, hasMore } = await call(host, peer, standingsCall, request, signal, clock);
+        const { announcements, accusations, hasMore } = await callPeer(
+          host,
+          peer,
+          syncAnnouncementsCall,
+          request,
+          signal,
+          clock,
+        );
         for (const token of announcements) this.learn(token, false);
         for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
         // Stop if nothing was learnt, because the same request would get the same response.
@@ -281,7 +294,8 @@ export class Detection implements Part {
       const { freeBytes, ...after } = now;
       const isSame = JSON.stringify(before) === JSON.stringify(after);
       const isOther =
-        isOtherSpace(announcedBytes, freeBytes) && this.deps.clock.monotonic() - announced.at >= SPACE_EVERY_MS;
+        isSignificantFreeSpaceChange(announcedBytes, freeBytes) &&
+        this.deps.clock.monotonic() - announced.at >= SPACE_EVERY_MS;
       if (isSame && !isOther) return;
     }
     this.publishLater(this.announcement());
@@ -302,7 +316,7 @@ export class Detection implements Part {
     // Store this node's own announcement too, or its membership digest would never match those of its peers.
     this.standings.keep({ peer: this.deps.host.peerId, ...content }, token);
     this.announced = { saying, token, at: this.deps.clock.monotonic() };
-    return encodeChange({ announcement: token });
+    return encodeMembershipGossip({ announcement: token });
   }
 
   private publishLater(bytes: Uint8Array): void {
@@ -317,7 +331,7 @@ export class Detection implements Part {
   }
 
   private publish(bytes: Uint8Array): Promise<void> {
-    return this.deps.host.publish(changesTopic(this.options.network), bytes);
+    return this.deps.host.publish(membershipGossipTopic(this.options.network), bytes);
   }
 
   private notify(peer: string): void {

@@ -3,24 +3,24 @@ import type { z } from 'zod';
 import {
   erasureCalls,
   erasureErrors,
-  type HolderStatus,
+  type HolderErasureStatus,
   TOMBSTONES_PAGE_MAX,
-  type UntouchedCopies,
+  type UnerasedBackups,
 } from '../../protocol/calls/erasure.js';
-import type { ErasureNews } from '../../protocol/calls/register.js';
+import type { ErasureSyncState } from '../../protocol/calls/register.js';
 import type { ErasedFiles } from '../../protocol/erasure/erased-files.js';
-import { ERASURE_RETRY } from '../../protocol/erasure/eraser.js';
-import type { Erasure, Tombstones } from '../../protocol/erasure/tombstones.js';
+import { ERASURE_RETRY_BACKOFF } from '../../protocol/erasure/eraser.js';
+import type { AccountErasureState, Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import { checkTombstone, signErasureOrder } from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { type CallDef, call } from '../../protocol/wire/rpc.js';
+import { type CallDef, callPeer } from '../../protocol/wire/rpc.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
 
 export interface ErasureClientDeps {
@@ -36,33 +36,33 @@ export interface ErasureClientDeps {
    * before it has left.
    */
   isPaused: () => boolean;
-  untouched: () => UntouchedCopies;
+  untouched: () => UnerasedBackups;
   /** Called when an erasure has progressed at some holder. */
   onProgress: () => void;
   clock: Clock;
   log: Logger;
 }
 
-export class ErasureClient implements ErasureAuthority, Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class ErasureClient implements ErasureAuthority, LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   /**
    * The coordinator's latest erasure summary. Undefined before the first registration, or if the coordinator is too
    * old.
    */
-  private news: ErasureNews | undefined;
+  private news: ErasureSyncState | undefined;
   /**
    * The erasure stages confirmed since the last registration. A restored coordinator may have lost earlier
    * confirmations.
    */
-  private confirmed = new Map<string, Pick<Erasure, 'round' | 'stage'>>();
+  private confirmed = new Map<string, Pick<AccountErasureState, 'round' | 'stage'>>();
   private changedAt = 0;
   private rounds = 0;
   private unsubscribe: (() => void) | undefined;
 
   constructor(private readonly deps: ErasureClientDeps) {
-    this.background = new Background(deps);
-    this.wakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks(deps);
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -80,7 +80,10 @@ export class ErasureClient implements ErasureAuthority, Part {
         } catch (error) {
           log.info({ reason: describeError(error) }, 'failed to synchronise erasures with the coordinator; will retry');
         }
-        await this.wakeup.wait(signal, isDone ? undefined : pauseAfter(this.rounds++, ERASURE_RETRY));
+        await this.wakeup.wait(
+          signal,
+          isDone ? undefined : getExponentialDelayMs(this.rounds++, ERASURE_RETRY_BACKOFF),
+        );
       }
     });
   }
@@ -94,14 +97,14 @@ export class ErasureClient implements ErasureAuthority, Part {
    * Exchanges tombstones after a registration. Must finish before accounts are reconciled with the directory, so that
    * no erased account is revived.
    */
-  async onWelcome(news: ErasureNews | undefined): Promise<void> {
+  async onWelcome(news: ErasureSyncState | undefined): Promise<void> {
     this.news = news;
     this.confirmed = new Map();
     await this.exchangeTombstones();
     this.wake();
   }
 
-  onNews(news: ErasureNews): void {
+  onNews(news: ErasureSyncState): void {
     if (news.digest === this.news?.digest && news.progress === this.news.progress) return;
     this.news = news;
     this.wake();
@@ -124,8 +127,8 @@ export class ErasureClient implements ErasureAuthority, Part {
     return (await this.callCoordinator(erasureCalls.files, { account, after })).blobs;
   }
 
-  async holders(account: string): Promise<HolderStatus[]> {
-    const all: HolderStatus[] = [];
+  async holders(account: string): Promise<HolderErasureStatus[]> {
+    const all: HolderErasureStatus[] = [];
     for (;;) {
       const { holders } = await this.callCoordinator(erasureCalls.holders, { account, offset: all.length });
       if (holders.length === 0) return all;
@@ -191,6 +194,6 @@ export class ErasureClient implements ErasureAuthority, Part {
     if (this.news === undefined) {
       throw erasureErrors('no-coordinator', { reason: 'it runs an older version or has not admitted this node' });
     }
-    return call(host, coordinator, def, request, this.background.signal);
+    return callPeer(host, coordinator, def, request, this.background.signal);
   }
 }

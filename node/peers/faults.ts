@@ -1,19 +1,19 @@
 /**
- * Injects faults into this node during a game day (docs/DASHBOARD.md), only if its administrator allows that and only
+ * Injects faults into this node during a game day (docs/operate/dashboard.md), only if its administrator allows that and only
  * at the coordinator's request. A simulated partition closes all connections and rejects new ones until a local timer
  * expires, so no message is needed to end it.
  */
 
-import { FAULT_DELAY_MS, type Fault, faultCall } from '../../protocol/calls/fault.js';
+import { FAULT_DELAY_MS, type InjectedFault, injectFaultCall } from '../../protocol/calls/fault.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Gate, Host } from '../../protocol/runtime/p2p/host.js';
-import { type AnsweredCall, answer } from '../../protocol/wire/rpc.js';
+import type { ConnectionGate, Host } from '../../protocol/runtime/p2p/host.js';
+import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 
 type ConnectionControl = Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
 
-export class Faults implements Part {
+export class GameDayFaultInjector implements LifecycleService {
   private isCut = false;
   /** Cancels the timer that starts the pending fault or ends the simulated partition. */
   private cancel: Cancel | undefined;
@@ -28,15 +28,17 @@ export class Faults implements Part {
     this.cancel?.();
   }
 
-  around(gate: Gate): Gate {
+  around(gate: ConnectionGate): ConnectionGate {
     return { admits: (peer) => !this.isCut && gate.admits(peer) };
   }
 
-  call(host: ConnectionControl): AnsweredCall {
-    return answer(faultCall, async ({ fault }, { peer }) => ({ isAgreed: this.scheduleFault(peer, fault, host) }));
+  call(host: ConnectionControl): RpcHandler {
+    return defineRpcHandler(injectFaultCall, async ({ fault }, { peer }) => ({
+      isAgreed: this.scheduleFault(peer, fault, host),
+    }));
   }
 
-  private scheduleFault(peer: string, fault: Fault, host: ConnectionControl): boolean {
+  private scheduleFault(peer: string, fault: InjectedFault, host: ConnectionControl): boolean {
     const { die, clock, log } = this.deps;
     if (die === undefined || peer !== this.options.coordinator || this.cancel !== undefined) return false;
     log.warn({ fault }, "game day: injecting a fault at the coordinator's request");

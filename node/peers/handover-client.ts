@@ -3,18 +3,18 @@
  * `drain/away`.
  */
 import type { z } from 'zod';
-import { type CompareAnswer, handoverCalls, type InventoryItem } from '../../protocol/calls/handover.js';
+import { handoverCalls, type InventoryComparisonResponse, type InventoryItem } from '../../protocol/calls/handover.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { CallDef } from '../../protocol/wire/rpc.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import { drainErrors } from '../network/drain/errors.js';
-import type { Handover } from '../network/drain/handover.js';
-import type { NewHome } from '../network/homes/hand-over.js';
+import type { CoordinatorDrainApi } from '../network/drain/handover.js';
+import type { AssignedHomeNode } from '../network/homes/hand-over.js';
 // Register the error definitions, so that the coordinator's rejections can be rebuilt from their codes.
 import '../../protocol/calls/directory-errors.js';
 
-export class HandoverClient implements Handover {
+export class HandoverClient implements CoordinatorDrainApi {
   constructor(
     private readonly deps: {
       host: Pick<Host, 'openStream' | 'isConnected'>;
@@ -45,7 +45,7 @@ export class HandoverClient implements Handover {
     return (await this.callCoordinator(handoverCalls.away, { forMs }, signal)).until;
   }
 
-  async rehome(account: string, signal: AbortSignal): Promise<NewHome> {
+  async rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode> {
     await this.deps.beforeMove?.(signal);
     return this.callCoordinator(handoverCalls.rehome, { account }, signal);
   }
@@ -54,7 +54,7 @@ export class HandoverClient implements Handover {
     return (await this.callCoordinator(handoverCalls.mayGoHome, { accounts }, signal)).accounts;
   }
 
-  async goHome(account: string, signal: AbortSignal): Promise<NewHome> {
+  async goHome(account: string, signal: AbortSignal): Promise<AssignedHomeNode> {
     await this.deps.beforeMove?.(signal);
     return this.callCoordinator(handoverCalls.goHome, { account }, signal);
   }
@@ -63,7 +63,7 @@ export class HandoverClient implements Handover {
     return (await this.callCoordinator(handoverCalls.inventory, { page, items: [...items], last }, signal)).items;
   }
 
-  compare(root: string, round: number, signal: AbortSignal): Promise<CompareAnswer> {
+  compare(root: string, round: number, signal: AbortSignal): Promise<InventoryComparisonResponse> {
     return this.callCoordinator(handoverCalls.compare, { root, round }, signal);
   }
 
@@ -82,7 +82,7 @@ export class HandoverClient implements Handover {
   ): Promise<z.output<Res>> {
     if (!this.reachable()) throw drainErrors('away');
     try {
-      return await call(this.deps.host, this.deps.coordinator, def, request, signal);
+      return await callPeer(this.deps.host, this.deps.coordinator, def, request, signal);
     } catch (cause) {
       signal.throwIfAborted();
       // Rethrow rejections, timeouts and internal errors of a reachable coordinator. Only connection failures become

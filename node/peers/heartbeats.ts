@@ -3,16 +3,16 @@
  * With `onlyForOlder`, this node sends its own only while an older peer is serving.
  */
 import {
-  type Digest,
-  decodeDigest,
-  encodeDigest,
+  decodeHeartbeat,
+  encodeHeartbeat,
+  type GossipHeartbeat,
   gossipIntervalMs,
   heartbeatTopic,
-  judgeDigest,
+  validateHeartbeat,
 } from '../../protocol/membership/heartbeat.js';
 import { PeerTable } from '../../protocol/membership/peer-table.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
@@ -23,16 +23,16 @@ export interface HeartbeatsDeps {
   clock: Clock;
   log: Logger;
   /** Returns this node's current status for a heartbeat. */
-  digest: () => Omit<Digest, 'peerId' | 'sequence' | 'sentAt'>;
+  digest: () => Omit<GossipHeartbeat, 'peerId' | 'sequence' | 'sentAt'>;
   /** Called for each heartbeat from a peer of an older version, which sends no announcements. */
-  onOlder?: (digest: Digest) => void;
+  onOlder?: (digest: GossipHeartbeat) => void;
 }
 
 const TICK_MS = 1000;
 
-export class Heartbeats implements Part {
+export class Heartbeats implements LifecycleService {
   readonly table: PeerTable;
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
   private sequence = 0;
   private publishedAt = Number.NEGATIVE_INFINITY;
@@ -41,7 +41,7 @@ export class Heartbeats implements Part {
     private readonly deps: HeartbeatsDeps,
     private readonly options: { network: string; onlyForOlder?: boolean },
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
     this.table = new PeerTable({ log: deps.log }, { tickMs: TICK_MS }, deps.clock.monotonic());
   }
 
@@ -52,11 +52,11 @@ export class Heartbeats implements Part {
       (from, bytes) => {
         const now = clock.now();
         const admits = (peer: string) => members.admits(peer, now);
-        return judgeDigest(from, bytes, { admits, last: (peer) => this.table.last(peer), now }).verdict;
+        return validateHeartbeat(from, bytes, { admits, last: (peer) => this.table.last(peer), now }).verdict;
       },
       (from, bytes) => {
         if (from === host.peerId) return;
-        const digest = decodeDigest(bytes);
+        const digest = decodeHeartbeat(bytes);
         this.table.hear(digest, clock.monotonic());
         if (!digest.announces) this.deps.onOlder?.(digest);
       },
@@ -79,10 +79,15 @@ export class Heartbeats implements Part {
     const { host, clock } = this.deps;
     this.publishedAt = clock.monotonic();
     this.sequence += 1;
-    const digest: Digest = { ...this.deps.digest(), peerId: host.peerId, sequence: this.sequence, sentAt: clock.now() };
+    const digest: GossipHeartbeat = {
+      ...this.deps.digest(),
+      peerId: host.peerId,
+      sequence: this.sequence,
+      sentAt: clock.now(),
+    };
     this.background.run('heartbeat', async () => {
       try {
-        await host.publish(heartbeatTopic(this.options.network), encodeDigest(digest));
+        await host.publish(heartbeatTopic(this.options.network), encodeHeartbeat(digest));
       } catch (error) {
         // No retry is needed, because the next heartbeat supersedes this one.
         this.deps.log.debug({ err: error }, 'failed to publish a heartbeat');

@@ -4,22 +4,22 @@
  * response is lost.
  */
 
-import { joinCall, type Reachability, standingCall } from '../../protocol/calls/join.js';
+import { joinCall, type Reachability, revocationStatusCall } from '../../protocol/calls/join.js';
 import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { defineErrors, reasonText } from '../../protocol/runtime/errors.js';
+import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { type CreateHost, hostOnLibp2p } from '../../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { checkCredential } from '../../protocol/trust/credential.js';
-import { onlyGate } from '../../protocol/trust/gater.js';
+import { createSinglePeerGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { assertInvitationInTime, parseInvitation } from '../../protocol/trust/invitation.js';
+import { assertInvitationNotExpired, parseInvitation } from '../../protocol/trust/invitation.js';
 import { MemberList } from '../../protocol/trust/members.js';
-import { CLOCK_SKEW_MAX_MS, LIMITS } from '../../protocol/wire/limits.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { CLOCK_SKEW_MAX_MS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../network/network-record.js';
@@ -60,7 +60,7 @@ export interface JoinResult {
 }
 
 export async function joinNetwork(
-  deps: { key: NodeKey; store: Store; clock: Clock; log: Logger; createHost?: CreateHost },
+  deps: { key: NodeKey; store: Store; clock: Clock; log: Logger; createHost?: P2pHostFactory },
   line: string,
   about: {
     listen: readonly string[];
@@ -74,7 +74,7 @@ export async function joinNetwork(
 ): Promise<JoinResult> {
   const { key, store, clock, log } = deps;
   const invitation = parseInvitation(line);
-  assertInvitationInTime(invitation, clock.now());
+  assertInvitationNotExpired(invitation, clock.now());
   const before = await readNetworkRecord(store);
   // Two networks can have the same name, so compare the coordinator's PeerId too.
   if (
@@ -84,19 +84,20 @@ export async function joinNetwork(
     throw joinErrors('other-network', { network: before.network, name: before.name });
   }
   const reportStep = (step: number, doing: string) => onProgress({ step, steps: 3, doing });
-  const gate = onlyGate(invitation.coordinator);
-  const lobby = await (deps.createHost ?? hostOnLibp2p)(
+  const gate = createSinglePeerGate(invitation.coordinator);
+  const lobby = await (deps.createHost ?? createDefaultLibp2pHost)(
     { key, gate, log, clock },
     // Listen on the node's future addresses, so that the coordinator can test dialling them.
     {
       ...(about.listening ? { listen: [], announce: [] } : { listen: about.listen, announce: about.announce }),
-      ...{ gossip: false, dht: false },
+      gossip: false,
+      dht: false,
     },
   );
   try {
     await lobby.start();
     reportStep(1, `connecting to the coordinator of "${invitation.network}"`);
-    const response = await within(clock, LIMITS.join.deadlineMs, signal, async (limit) => {
+    const response = await within(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
       await lobby.connect(invitation.coordinator, invitation.lobby, limit).catch((cause: unknown) => {
         throw joinErrors('unreachable', { network: invitation.network, reason: reasonOf(cause) }, { cause });
       });
@@ -109,7 +110,7 @@ export async function joinNetwork(
         addresses: (about.listening ?? lobby.addresses()).slice(0, ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };
-      return call(lobby, invitation.coordinator, joinCall, request, limit).catch((cause: unknown) => {
+      return callPeer(lobby, invitation.coordinator, joinCall, request, limit).catch((cause: unknown) => {
         if (!limit.aborted || signal?.aborted) throw cause;
         throw joinErrors('unreachable', { network: invitation.network, reason: 'it stopped responding' }, { cause });
       });
@@ -149,7 +150,10 @@ export async function joinNetwork(
       network: record.network,
       name: record.name,
       nodeNumber: record.nodeNumber,
-      reachable: { peer: inWords(response.reachable.libp2p), web: inWords(response.reachable.url) },
+      reachable: {
+        peer: describeReachability(response.reachable.libp2p),
+        web: describeReachability(response.reachable.url),
+      },
     };
   } finally {
     await lobby.stop();
@@ -160,24 +164,24 @@ export async function joinNetwork(
  * Asks the coordinator's lobby, from a temporary host, whether this node has been revoked, and adds any revocation to
  * the member list. Returns false if the query failed.
  */
-export async function askStanding(
-  deps: { key: NodeKey; members: MemberList; clock: Clock; log: Logger; createHost?: CreateHost },
+export async function checkOwnRevocation(
+  deps: { key: NodeKey; members: MemberList; clock: Clock; log: Logger; createHost?: P2pHostFactory },
   record: Pick<NetworkRecord, 'network' | 'coordinator' | 'lobby' | 'credential'>,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { key, members, clock, log } = deps;
   const { network, coordinator, lobby, credential } = record;
   if (lobby === undefined || lobby.length === 0) return true;
-  const gate = onlyGate(coordinator);
-  const host = await (deps.createHost ?? hostOnLibp2p)(
+  const gate = createSinglePeerGate(coordinator);
+  const host = await (deps.createHost ?? createDefaultLibp2pHost)(
     { key, gate, log, clock },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   try {
     await host.start();
-    const { revocation } = await within(clock, LIMITS.join.deadlineMs, signal, async (limit) => {
+    const { revocation } = await within(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
       await host.connect(coordinator, lobby, limit);
-      return call(host, coordinator, standingCall, { network, credential }, limit);
+      return callPeer(host, coordinator, revocationStatusCall, { network, credential }, limit);
     });
     if (revocation !== null) await members.merge([revocation]);
     return true;
@@ -189,10 +193,10 @@ export async function askStanding(
   }
 }
 
-export function inWords({ ok, reason }: Reachability): string {
+export function describeReachability({ ok, reason }: Reachability): string {
   return ok ? 'directly' : `through the coordinator only (${reason})`;
 }
 
 function reasonOf(error: unknown): string {
-  return reasonText(error);
+  return getErrorMessage(error);
 }

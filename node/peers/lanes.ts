@@ -1,46 +1,53 @@
 /** The transfer channels of replication: log entries over `/galaxy/log/1`, and blobs over `/galaxy/blob/1`. */
-import type { BlobRef, BlobStore, OnComing } from '../../protocol/blobs/blob.js';
-import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { BlobRef, BlobStore, IncomingBlobCallback } from '../../protocol/blobs/blob.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
-import { isBatched } from '../../protocol/blobs/fetch-many.js';
-import { askHeld } from '../../protocol/blobs/held.js';
+import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
+import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { LogExchange, type Offered } from '../../protocol/log/exchange.js';
-import type { Vector } from '../../protocol/log/segment.js';
-import type { BlobRules } from '../../protocol/placement/blob-rules.js';
-import type { RuleExchange } from '../../protocol/placement/exchange.js';
+import { LogExchangeClient, type LogOfferResult } from '../../protocol/log/exchange.js';
+import type { VersionVector } from '../../protocol/log/segment.js';
+import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
+import type { PlacementRuleExchange } from '../../protocol/placement/exchange.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
-import type { LogCourier } from '../network/homes/gathering.js';
-import type { BlobLane, BlobPushResult, LogLane, LogPush, Pacer, SegmentLane } from '../network/replication/holders.js';
+import type { AccountLogTransport } from '../network/homes/log-collector.js';
+import type {
+  AccountLogPushChannel,
+  BlobPushResult,
+  BlobTransferChannel,
+  JournalPushChannel,
+  LogPush,
+  TransferRateLimiter,
+} from '../network/replication/holders.js';
 
 type LanesHost = Pick<Host, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
 
 /** Returns the peers that probably have a blob, most likely first, without querying the DHT. */
-export type LikelyHolders = (blob: string) => BlobSource[];
+export type LikelyHolderLookup = (blob: string) => BlobSource[];
 
 /**
  * The placement rules against which each transfer is checked again, because they may have changed while it was queued.
  */
 export interface TransferRules {
   policy: PlacementPolicy;
-  blobRules: BlobRules;
-  exchange: Pick<RuleExchange, 'tell'>;
+  blobRules: BlobPlacementRules;
+  exchange: Pick<PlacementRuleExchange, 'tell'>;
 }
 
-export interface FetchCounts {
+export interface BlobFetchCounts {
   asked: number;
   dht: number;
 }
 
-export const laneErrors = defineErrors('lane', {
+export const blobSourceErrors = defineErrors('lane', {
   'no-holder': {
     kind: 'unavailable',
     say: 'Cannot find a node that holds the file {blob} at the moment.',
@@ -56,20 +63,22 @@ const DHT_MS = 3000;
 const DHT_HEAD_START_MS = 150;
 const DHT_SOURCES_MAX = 8;
 
-export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier, Part {
+export class ReplicationTransport
+  implements JournalPushChannel, AccountLogPushChannel, BlobTransferChannel, AccountLogTransport, LifecycleService
+{
   /** Number of blobs fetched since startup, by how they were located: from likely holders or through the DHT. */
-  readonly fetched: FetchCounts = { asked: 0, dht: 0 };
+  readonly fetched: BlobFetchCounts = { asked: 0, dht: 0 };
   private readonly counted = new WeakSet<BlobRef>();
-  private readonly exchange: LogExchange;
+  private readonly exchange: LogExchangeClient;
   private readonly fetcher: BlobFetcher;
 
   constructor(
     private readonly deps: {
       host: LanesHost;
-      fastLane?: Pick<FastLane, 'mayOpen' | 'open'>;
+      fastLane?: Pick<FastTransferChannel, 'mayOpen' | 'open'>;
       accountLog: AccountLog;
       blobs: BlobStore;
-      likelyHolders: LikelyHolders;
+      likelyHolders: LikelyHolderLookup;
       placement?: (() => TransferRules | undefined) | undefined;
       /** The other nodes of this institution, which hold its local-only files. */
       siblings?: () => BlobSource[];
@@ -85,7 +94,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       log: Logger;
     },
   ) {
-    this.exchange = new LogExchange({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
+    this.exchange = new LogExchangeClient({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
     this.fetcher = new BlobFetcher({
       host: deps.host,
       fastLane: deps.fastLane,
@@ -115,13 +124,18 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     return this.exchange.position(peer, writer, signal);
   }
 
-  async pull(peer: string, account: string, signal: AbortSignal, onVector?: (theirs: Vector) => void): Promise<number> {
+  async pull(
+    peer: string,
+    account: string,
+    signal: AbortSignal,
+    onVector?: (theirs: VersionVector) => void,
+  ): Promise<number> {
     const policy = this.rules?.policy;
     if (policy) await policy.require(account, policy.self);
     return this.exchange.pull(peer, account, signal, onVector);
   }
 
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<Offered> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogOfferResult> {
     if (this.rules) await this.requireAllowed(peer, [account], signal);
     return this.exchange.offerAccount(peer, account, signal);
   }
@@ -153,7 +167,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     blobs: readonly string[],
     signal: AbortSignal,
   ): Promise<{ storeId: string; held: string[] }> {
-    const { storeId, held } = await askHeld(
+    const { storeId, held } = await queryHeldBlobs(
       { host: this.deps.host, clock: this.deps.clock },
       { peer, ids: blobs },
       signal,
@@ -169,7 +183,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
   async fetch(
     blob: string,
     signal: AbortSignal,
-    onComing?: OnComing,
+    onComing?: IncomingBlobCallback,
     spared?: ReadonlySet<string>,
     given: readonly BlobSource[] = [],
     size?: number,
@@ -181,14 +195,14 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
     const sizeHint = size ?? (await this.deps.sizeOf?.(blob));
     const fetchFrom = (all: readonly BlobSource[]) => {
-      if (all.length === 0) throw laneErrors('no-holder', { blob });
+      if (all.length === 0) throw blobSourceErrors('no-holder', { blob });
       const sources = [...all].sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
       return this.fetcher.fetch({ id: blob, sizeHint, sources, onComing }, signal);
     };
     const ended = new AbortController();
     const providers: BlobSource[] = [];
     const lookUp = () => this.findProviders(blob, providers, [signal, ended.signal], spared);
-    const lookup = !isBatched(sizeHint) && (await this.deps.isLarge(blob)) ? lookUp() : undefined;
+    const lookup = !canBatchBlobFetch(sizeHint) && (await this.deps.isLarge(blob)) ? lookUp() : undefined;
     if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
     let result: BlobRef;
     try {
@@ -234,7 +248,12 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     }
   }
 
-  async send(peer: string, wanted: readonly string[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult> {
+  async send(
+    peer: string,
+    wanted: readonly string[],
+    signal: AbortSignal,
+    pace?: TransferRateLimiter,
+  ): Promise<BlobPushResult> {
     const result: BlobPushResult = { storeId: '', confirmed: [], had: [], refused: [] };
     const { rules } = this;
     if (rules) await rules.exchange.tell(peer, signal);

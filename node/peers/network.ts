@@ -5,76 +5,85 @@
  */
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import { FastLane } from '../../protocol/blobs/fast-lane.js';
-import type { Pace } from '../../protocol/blobs/pace.js';
+import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import type { PublishedBlobs } from '../../protocol/blobs/serve.js';
-import { bringMembers } from '../../protocol/calls/bring-members.js';
+import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
 import type { Reachability } from '../../protocol/calls/join.js';
-import type { ErasureNews } from '../../protocol/calls/register.js';
-import { type Command, HEADS_PER_DIGEST_MAX, HELLO_STARTS_MAX } from '../../protocol/calls/register.js';
+import type { ErasureSyncState } from '../../protocol/calls/register.js';
+import {
+  type CoordinatorAccountCommand,
+  HELLO_BOOT_HISTORY_MAX,
+  LOG_HEADS_PER_HEARTBEAT_MAX,
+} from '../../protocol/calls/register.js';
 import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { FOLLOWERS_MAX } from '../../protocol/membership/announcement.js';
-import { peerParameters } from '../../protocol/membership/liveness.js';
+import { ANNOUNCED_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
+import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
-import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
-import { Background, Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { BackgroundTasks, Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
-import type { ByteStream, Gate, Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
+import type { ByteStream, ConnectionGate, Host } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import type { Lineage } from '../../protocol/runtime/store/lineage.js';
+import type { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { cutOffUnadmitted, memberGate } from '../../protocol/trust/gater.js';
+import { getActiveCoordinatorEntry, getStandbyCoordinatorEntry } from '../../protocol/trust/coordinator-list.js';
+import { createMembersOnlyGate, disconnectUnadmittedPeers } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import { MemberList } from '../../protocol/trust/members.js';
-import { activeSeatOf, standbySeatOf } from '../../protocol/trust/roster.js';
 import { PEERS_MAX } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import type { DrainGate } from '../network/drain/gate.js';
 import type { NetworkRecord } from '../network/network-record.js';
-import { likelyHolders } from '../network/replication/placement.js';
+import { rankLikelyHolders } from '../network/replication/placement.js';
 import { dialOnDemand } from './contacts.js';
-import { Coordinators } from './coordinators.js';
-import { Detection } from './detection.js';
-import { Faults } from './faults.js';
+import { CoordinatorListTracker } from './coordinators.js';
+import { FailureDetectionService } from './detection.js';
+import { GameDayFaultInjector } from './faults.js';
 import { Heartbeats } from './heartbeats.js';
-import { askStanding } from './join.js';
+import { checkOwnRevocation } from './join.js';
 import type { TransferRules } from './lanes.js';
-import { NetworkLanes } from './lanes.js';
-import { OriginCheck } from './origin-check.js';
+import { ReplicationTransport } from './lanes.js';
+import { AccountOriginValidator } from './origin-check.js';
 import { PeerBook } from './peer-book.js';
-import { PeerRights, type PeerRightsOptions } from './peer-rights.js';
+import { PeerAccessPolicy, type PeerAccessPolicyOptions } from './peer-rights.js';
 import { servePeers } from './peer-services.js';
-import { type DigestFields, type Hello, Registration, type Welcome } from './registration.js';
+import {
+  CoordinatorRegistration,
+  type HeartbeatFields,
+  type RegistrationHello,
+  type RegistrationWelcome,
+} from './registration.js';
 import { RemoteDirectory } from './remote-directory.js';
-import { TakeoverWait } from './takeover-wait.js';
-import { WrittenHeads } from './written-heads.js';
+import { StandbyTakeoverRetrier } from './takeover-wait.js';
+import { UnreportedSegmentHeads } from './written-heads.js';
 
 /** The load and state that a node reports in each heartbeat. */
-export interface NodeLoad extends Omit<DigestFields, 'logPartners' | 'heads'> {
+export interface NodeLoad extends Omit<HeartbeatFields, 'logPartners' | 'heads'> {
   /** Age of the oldest data that is not safe, ms. */
   atRiskAgeMs: number;
 }
 
-export interface NetworkDeps {
+export interface NodePeerNetworkDeps {
   key: NodeKey;
   store: Store;
   clock: Clock;
   random: Random;
   log: Logger;
-  createHost: CreateHost;
+  createHost: P2pHostFactory;
   accountLog: AccountLog;
   blobs: BlobStore;
   published?: PublishedBlobs | undefined;
-  pacePublished?: Pace | undefined;
+  pacePublished?: BandwidthThrottle | undefined;
   leases: HeldLeases;
   /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
@@ -82,7 +91,7 @@ export interface NetworkDeps {
   /** Decides which incoming data this node rejects during a drain. */
   gate: Pick<DrainGate, 'refusal'>;
   info: FolderInfo;
-  lineage: Pick<Lineage, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
+  lineage: Pick<DataFolderLineage, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
   /** The path of the file that caches the list of peers. */
   peersFile: string;
   record: NetworkRecord;
@@ -99,11 +108,11 @@ export interface NetworkDeps {
   /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: () => boolean;
   /** Called after each registration with the coordinator, to reconcile anything that changed in between. */
-  onRegistered: (welcome: Welcome) => Promise<void>;
+  onRegistered: (welcome: RegistrationWelcome) => Promise<void>;
   /** Called when an attempt to register with the coordinator fails. */
   onAway: () => void;
-  onErasures?: (news: ErasureNews) => void;
-  onCommand: (command: Command) => Promise<void>;
+  onErasures?: (news: ErasureSyncState) => void;
+  onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Kills the process immediately. Present only if the node allows game days. */
   die?: (() => void) | undefined;
@@ -111,7 +120,7 @@ export interface NetworkDeps {
   saveRecord: (record: NetworkRecord) => Promise<void>;
 }
 
-export interface NetworkOptions extends PeerRightsOptions {
+export interface NodePeerNetworkOptions extends PeerAccessPolicyOptions {
   listen: readonly string[];
   announce: readonly string[];
   fastLane?: boolean;
@@ -126,63 +135,72 @@ const LIKELY_HOLDERS_MAX = 16;
  */
 const WITNESS = 'witness';
 
-export class Network implements Part {
+export class NodePeerNetwork implements LifecycleService {
   readonly members: MemberList;
   readonly peers: PeerBook;
-  readonly registration: Registration;
-  readonly coordinators: Coordinators;
+  readonly registration: CoordinatorRegistration;
+  readonly coordinators: CoordinatorListTracker;
   readonly directory: RemoteDirectory;
-  readonly lanes: NetworkLanes;
+  readonly lanes: ReplicationTransport;
   readonly heartbeats: Heartbeats;
-  readonly detection: Detection;
+  readonly detection: FailureDetectionService;
   readonly host: Host;
-  readonly fastLane: FastLane;
-  private readonly origins: OriginCheck;
+  readonly fastLane: FastTransferChannel;
+  private readonly origins: AccountOriginValidator;
   private readonly lifecycle: Lifecycle;
-  private readonly heads: WrittenHeads;
-  private readonly background: Background;
+  private readonly heads: UnreportedSegmentHeads;
+  private readonly background: BackgroundTasks;
   private record: NetworkRecord;
   private reached: Reachability | undefined;
   private readonly urlChecks = new Listeners<Reachability>();
 
-  static async create(deps: NetworkDeps, options: NetworkOptions): Promise<Network> {
+  static async create(deps: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
     const { key, store, clock, log, record } = deps;
     const members = new MemberList(
       { store, log },
       { network: record.network, coordinator: record.coordinator, namespace: NODE_NAMESPACE.members },
     );
-    const membersOnly = memberGate({ members, clock });
-    const admitting: Gate = { admits: (peer) => membersOnly.admits(peer) || network.coordinators.isSeat(peer) };
-    const connecting: Gate = { admits: (peer) => admitting.admits(peer) && !network.isSecondCoordinator(peer) };
-    const faults = new Faults({ die: deps.die, clock, log }, record);
+    const membersOnly = createMembersOnlyGate({ members, clock });
+    const admitting: ConnectionGate = {
+      admits: (peer) => membersOnly.admits(peer) || network.coordinators.isSeat(peer),
+    };
+    const connecting: ConnectionGate = {
+      admits: (peer) => admitting.admits(peer) && !network.isSecondCoordinator(peer),
+    };
+    const faults = new GameDayFaultInjector({ die: deps.die, clock, log }, record);
     const { listen, announce, fastLane = false } = options;
     const host = await deps.createHost(
       { key, gate: faults.around(connecting), log, clock },
       { listen, announce, fastLane, gossip: true, dht: true, peersMax: PEERS_MAX },
     );
-    const network: Network = new Network(deps, options, members, admitting, host, faults);
+    const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults);
     return network;
   }
 
   private constructor(
-    private readonly deps: NetworkDeps,
-    private readonly options: NetworkOptions,
+    private readonly deps: NodePeerNetworkDeps,
+    private readonly options: NodePeerNetworkOptions,
     members: MemberList,
-    private readonly admitting: Gate,
+    private readonly admitting: ConnectionGate,
     connected: Host,
-    private readonly faults: Faults,
+    private readonly faults: GameDayFaultInjector,
   ) {
     const { clock, random, log, record, info, lineage } = deps;
     this.members = members;
     this.record = record;
     this.lifecycle = new Lifecycle({ log });
-    this.background = new Background({ log });
-    this.heads = new WrittenHeads({ accountLog: deps.accountLog, onWritten: () => this.registration.news() });
+    this.background = new BackgroundTasks({ log });
+    this.heads = new UnreportedSegmentHeads({ accountLog: deps.accountLog, onWritten: () => this.registration.news() });
     const host = dialOnDemand(connected, () => this.peers.contacts);
     this.host = host;
     const counts = () => !this.registration.registered;
     this.peers = new PeerBook({
-      ...{ host: connected, members, file: deps.peersFile, clock, random, log },
+      host: connected,
+      members,
+      file: deps.peersFile,
+      clock,
+      random,
+      log,
       word: () => ({
         get: (peer) => this.detection.get(peer),
         onChange: (listener) => {
@@ -194,9 +212,15 @@ export class Network implements Part {
         counts,
       }),
     });
-    this.detection = new Detection(
+    this.detection = new FailureDetectionService(
       {
-        ...{ host: connected, signer: deps.key, members, contacts: this.peers.contacts, clock, random, log },
+        host: connected,
+        signer: deps.key,
+        members,
+        contacts: this.peers.contacts,
+        clock,
+        random,
+        log,
         saying: () => {
           const { state, publicUrl, freeBytes } = deps.digest();
           const addresses = host.addresses().slice(0, ADDRESSES_MAX);
@@ -204,7 +228,7 @@ export class Network implements Part {
           const followers = deps
             .followers?.()
             ?.filter((peer) => peer !== record.coordinator)
-            .slice(0, FOLLOWERS_MAX);
+            .slice(0, ANNOUNCED_LOG_PARTNERS_MAX);
           return {
             boot: info.boot,
             state,
@@ -219,14 +243,14 @@ export class Network implements Part {
       },
       { network: record.network },
     );
-    this.fastLane = new FastLane({ host, clock, random, log });
-    this.lanes = new NetworkLanes({
+    this.fastLane = new FastTransferChannel({ host, clock, random, log });
+    this.lanes = new ReplicationTransport({
       host,
       fastLane: this.fastLane,
       accountLog: deps.accountLog,
       blobs: deps.blobs,
       likelyHolders: (blob) =>
-        likelyHolders(blob, this.peers.list(), LIKELY_HOLDERS_MAX).map(({ peer }) => ({
+        rankLikelyHolders(blob, this.peers.list(), LIKELY_HOLDERS_MAX).map(({ peer }) => ({
           peer,
           addresses: [...(this.peers.status(peer)?.addresses ?? [])],
         })),
@@ -244,8 +268,8 @@ export class Network implements Part {
       clock,
       log,
     });
-    const takeover = new TakeoverWait({
-      hasStandby: () => standbySeatOf(this.coordinators.roster) !== undefined,
+    const takeover = new StandbyTakeoverRetrier({
+      hasStandby: () => getStandbyCoordinatorEntry(this.coordinators.roster) !== undefined,
       stopping: () => this.background.signal,
       clock,
     });
@@ -258,7 +282,7 @@ export class Network implements Part {
         if (lease.epoch === epoch) await deps.leases.grant(account, epoch, token);
       },
     });
-    this.origins = new OriginCheck({ known: deps.originOf, directory: this.directory });
+    this.origins = new AccountOriginValidator({ known: deps.originOf, directory: this.directory });
     this.heartbeats = new Heartbeats(
       {
         host,
@@ -266,7 +290,7 @@ export class Network implements Part {
         clock,
         log,
         onOlder: ({ peerId, boot, sequence }) => {
-          const silenceMs = peerParameters(members.size).timeoutMs;
+          const silenceMs = getLivenessTimeouts(members.size).timeoutMs;
           this.detection.heard({ peer: peerId, boot, sequence, silenceMs });
         },
         digest: () => {
@@ -290,8 +314,15 @@ export class Network implements Part {
       { network: record.network, onlyForOlder: true },
     );
     const onFound = () => this.registration.retryNow();
-    this.coordinators = new Coordinators({ host: connected, members, store: deps.store, onFound, clock, log });
-    this.registration = new Registration(
+    this.coordinators = new CoordinatorListTracker({
+      host: connected,
+      members,
+      store: deps.store,
+      onFound,
+      clock,
+      log,
+    });
+    this.registration = new CoordinatorRegistration(
       {
         host,
         members,
@@ -309,7 +340,7 @@ export class Network implements Part {
           ...withoutAge(deps.digest()),
           logPartners: deps.logPartners().slice(0, 8),
           heads: this.heads
-            .take(HEADS_PER_DIGEST_MAX)
+            .take(LOG_HEADS_PER_HEARTBEAT_MAX)
             .filter(({ account }) => !deps.placement?.()?.policy.isLocalOnly(account)),
           mark: lineage.now.mark,
         }),
@@ -324,14 +355,14 @@ export class Network implements Part {
         onReachable: (reachable) => {
           if (!reachable.ok && reachable.reason !== this.reached?.reason) {
             const { reason } = reachable;
-            log.warn({ reason, mend: publicUrlMend(reason) }, 'the coordinator cannot use the public URL');
+            log.warn({ reason, mend: getPublicUrlHint(reason) }, 'the coordinator cannot use the public URL');
           }
           this.reached = reachable;
           this.urlChecks.tell(reachable);
         },
         onClone: deps.onClone,
         askStanding: (signal) =>
-          askStanding(
+          checkOwnRevocation(
             { key: deps.key, members, clock, log, createHost: deps.createHost },
             {
               ...this.record,
@@ -396,7 +427,7 @@ export class Network implements Part {
     return this.coordinators.hasSeats || this.registration.registered;
   }
 
-  private hello(requestedStart: string | undefined): Hello {
+  private hello(requestedStart: string | undefined): RegistrationHello {
     const { host, options } = this;
     const { info, lineage } = this.deps;
     const witness = lineage.noted(WITNESS);
@@ -404,7 +435,7 @@ export class Network implements Part {
       boot: info.boot,
       bootNonce: lineage.now.nonce,
       storeId: info.storeId,
-      starts: [...lineage.earlierStarts(HELLO_STARTS_MAX, requestedStart)],
+      starts: [...lineage.earlierStarts(HELLO_BOOT_HISTORY_MAX, requestedStart)],
       mark: lineage.now.mark,
       ...(witness === undefined ? {} : { witness }),
       roster: this.coordinators.roster?.token,
@@ -424,27 +455,48 @@ export class Network implements Part {
     const { coordinator } = this.record;
     const isHome = (account: string) => this.deps.leases.current(account) !== undefined;
     const placement = this.deps.placement?.();
-    const rights = new PeerRights({ members, peers, gate, clock, coordinator, isHome, placement }, this.options);
+    const rights = new PeerAccessPolicy({ members, peers, gate, clock, coordinator, isHome, placement }, this.options);
     await servePeers({
       published: this.deps.published,
       pacePublished: this.deps.pacePublished,
       placement,
-      ...{ host, fastLane, coordinator, members, peers, rights, origins, detection, faults },
-      ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },
+      host,
+      fastLane,
+      coordinator,
+      members,
+      peers,
+      rights,
+      origins,
+      detection,
+      faults,
+      accountLog,
+      blobs,
+      store,
+      storeId: info.storeId,
+      acceptTunnel,
+      takesDetours,
+      clock,
+      log,
     });
     host.onPeer(({ peer, connected }) => {
       if (!connected || peer === coordinator || this.coordinators.isSeat(peer)) return;
-      this.background.run('compare member lists', () => bringMembers(this.memberSyncDeps, peer));
+      this.background.run('compare member lists', () => fetchMemberList(this.memberSyncDeps, peer));
     });
   }
 
   /** Returns a service that closes the open connections of peers when they are revoked. */
-  private createRevocationEnforcer(): Part {
+  private createRevocationEnforcer(): LifecycleService {
     const { host, members, admitting } = this;
     let release: (() => void) | undefined;
     return {
       start: async () => {
-        release = cutOffUnadmitted({ host, gate: admitting, members, clock: this.deps.clock, log: this.deps.log });
+        release = disconnectUnadmittedPeers({
+          host,
+          gate: admitting,
+          members,
+          clock: this.deps.clock,
+          log: this.deps.log,
+        });
       },
       stop: async () => release?.(),
     };
@@ -459,8 +511,8 @@ export class Network implements Part {
     return { host: this.host, members: this.members, log: this.deps.log };
   }
 
-  private async onWelcome(welcome: Welcome): Promise<void> {
-    const seat = welcome.roster === undefined ? undefined : activeSeatOf(this.coordinators.roster);
+  private async onWelcome(welcome: RegistrationWelcome): Promise<void> {
+    const seat = welcome.roster === undefined ? undefined : getActiveCoordinatorEntry(this.coordinators.roster);
     const next: NetworkRecord = {
       ...this.record,
       ...(seat && { addresses: seat.addresses, lobby: seat.lobby }),
@@ -475,7 +527,7 @@ export class Network implements Part {
       await this.deps.saveRecord(next);
     }
     if (welcome.members.digest !== this.members.version().digest)
-      await bringMembers(this.memberSyncDeps, this.record.coordinator);
+      await fetchMemberList(this.memberSyncDeps, this.record.coordinator);
     await this.deps.onRegistered(welcome);
   }
 }

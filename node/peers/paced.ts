@@ -3,12 +3,12 @@
  * above fifty members it pauses 1 ms per member between runs and coalesces requests. Its CPU share is then constant,
  * and the first request after an idle period runs immediately.
  */
-import { CONTACTS } from '../../protocol/membership/contacts.js';
+import { GOSSIP_CONTACT_COUNT } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 
 const PAUSE_PER_MEMBER_MS = 1;
 
-export class Paced {
+export class MemberScanThrottle {
   private cancelPause: Cancel | undefined;
   private isDue = false;
 
@@ -18,7 +18,7 @@ export class Paced {
     this.isDue = this.cancelPause !== undefined;
     if (this.isDue) return;
     const members = this.deps.members();
-    if (members > CONTACTS) {
+    if (members > GOSSIP_CONTACT_COUNT) {
       this.cancelPause = this.deps.clock.after(members * PAUSE_PER_MEMBER_MS, () => {
         this.cancelPause = undefined;
         if (this.isDue) this.request();

@@ -6,38 +6,38 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { z } from 'zod';
-import { type PeerStatus, peerStatus } from '../../protocol/calls/register.js';
+import { type PeerStatus, peerStatusSchema } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { writeDurably } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
+import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { PEERS_MAX } from '../../protocol/wire/limits.js';
-import { allowsUpgrade, isUpgradedVersion } from '../../protocol/wire/versions.js';
-import type { Holder, Holders } from '../network/replication/holders.js';
-import { Contacts } from './contacts.js';
-import type { Detection } from './detection.js';
-import { Paced } from './paced.js';
+import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
+import type { Holder, HolderList } from '../network/replication/holders.js';
+import { PeerConnectionManager } from './contacts.js';
+import type { FailureDetectionService } from './detection.js';
+import { MemberScanThrottle } from './paced.js';
 
 /** Maximum size of `peers.json`. One peer's status takes about 500 bytes. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
-const peerFile = z.object({ peers: z.array(peerStatus).max(PEERS_MAX) });
+const peerFile = z.object({ peers: z.array(peerStatusSchema).max(PEERS_MAX) });
 
 /** The members' own failure detection results, which apply only while the coordinator is unreachable (`counts`). */
-export interface MembersWord {
-  get: Detection['get'];
+export interface GossipLivenessView {
+  get: FailureDetectionService['get'];
   /** Subscribes to changes of peer liveness, and of whether the members' view or the coordinator's applies. */
   onChange(listener: () => void): () => void;
   counts(): boolean;
 }
 
 export interface PeerBookDeps {
-  host: ConstructorParameters<typeof Contacts>[0]['host'];
+  host: ConstructorParameters<typeof PeerConnectionManager>[0]['host'];
   members: MemberList;
   /** The path of `peers.json` in the data folder: a cache of peer addresses, which an operator may read or delete. */
   file: string;
@@ -45,11 +45,11 @@ export interface PeerBookDeps {
   random: Random;
   log: Logger;
   /** Returns the members' view of peer liveness. If absent, only the coordinator's last reports are used. */
-  word?: () => MembersWord;
+  word?: () => GossipLivenessView;
 }
 
-export class PeerBook implements Holders, Part {
-  readonly contacts: Contacts;
+export class PeerBook implements HolderList, LifecycleService {
+  readonly contacts: PeerConnectionManager;
   private readonly known = new Map<string, PeerStatus>();
   private readonly listeners = new Listeners();
   private readonly releases: (() => void)[] = [];
@@ -60,19 +60,22 @@ export class PeerBook implements Holders, Part {
   private isUpdated = false;
   /** Whether all members run 0.3.0 or later. Cached, because computing it scans all members. */
   private areAllUpgraded: boolean | undefined;
-  private readonly review: Paced;
+  private readonly review: MemberScanThrottle;
   /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
   private repository: string | undefined;
 
   constructor(private readonly deps: PeerBookDeps) {
     const { host, clock, random, log } = deps;
-    this.contacts = new Contacts({
-      ...{ host, clock, random, log },
+    this.contacts = new PeerConnectionManager({
+      host,
+      clock,
+      random,
+      log,
       domain: () => this.domain,
       members: () => this.listDialable(),
       onChange: () => this.review.request(),
     });
-    this.review = new Paced({
+    this.review = new MemberScanThrottle({
       clock,
       members: () => deps.members.size,
       work: () => {
@@ -116,7 +119,8 @@ export class PeerBook implements Holders, Part {
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
       if (!this.known.has(status.peerId) && this.known.size >= PEERS_MAX) continue;
-      if (allowsUpgrade(this.known.get(status.peerId)) !== allowsUpgrade(status)) this.areAllUpgraded = undefined;
+      if (isMemberReadyForVersion030(this.known.get(status.peerId)) !== isMemberReadyForVersion030(status))
+        this.areAllUpgraded = undefined;
       this.known.set(status.peerId, status);
       this.isUpdated = true;
     }
@@ -179,9 +183,9 @@ export class PeerBook implements Holders, Part {
     const { members, host } = this.deps;
     this.areAllUpgraded ??= members
       .list()
-      .every(({ peerId }) => peerId === host.peerId || allowsUpgrade(this.known.get(peerId)));
+      .every(({ peerId }) => peerId === host.peerId || isMemberReadyForVersion030(this.known.get(peerId)));
     if (!this.areAllUpgraded) return false;
-    if (coordinatorVersion !== undefined) return isUpgradedVersion(coordinatorVersion);
+    if (coordinatorVersion !== undefined) return isAtLeastVersion030(coordinatorVersion);
     return [...this.known.values()].some(({ version }) => version !== undefined);
   }
 
@@ -192,7 +196,7 @@ export class PeerBook implements Holders, Part {
   }
 
   nameOf(peer: string): string {
-    if (peer === this.repository) return REPOSITORY_DOMAIN;
+    if (peer === this.repository) return REPOSITORY_FAILURE_DOMAIN;
     return this.deps.members.get(peer)?.credential.name ?? peer;
   }
 
@@ -211,7 +215,7 @@ export class PeerBook implements Holders, Part {
     if (peer === this.repository) {
       return {
         peer,
-        domain: REPOSITORY_DOMAIN,
+        domain: REPOSITORY_FAILURE_DOMAIN,
         kind: 'repository',
         capacityBytes: Number.MAX_SAFE_INTEGER,
         freeBytes: Number.MAX_SAFE_INTEGER,

@@ -3,16 +3,16 @@
  * undefined.
  */
 
-import type { BlobAccess } from '../../protocol/blobs/access.js';
-import type { BlobRules } from '../../protocol/placement/blob-rules.js';
-import type { Owner } from '../../protocol/placement/policy.js';
+import type { BlobAccessPolicy } from '../../protocol/blobs/access.js';
+import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
+import type { AccountOrBlobOwner } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import type { DrainGate } from '../network/drain/gate.js';
 import type { TransferRules } from './lanes.js';
 import type { PeerBook } from './peer-book.js';
 
-export interface PeerRightsDeps {
+export interface PeerAccessPolicyDeps {
   members: Pick<MemberList, 'admits'>;
   peers: Pick<PeerBook, 'nameOf'>;
   gate: Pick<DrainGate, 'refusal'>;
@@ -24,21 +24,21 @@ export interface PeerRightsDeps {
 }
 
 /** The options that restrict peers' access. Read at each check, because they can change while the node runs. */
-export interface PeerRightsOptions {
+export interface PeerAccessPolicyOptions {
   mayHoldFrom: readonly string[] | null;
   /** @deprecated This option is ignored, because the list never excludes the repository. */
   maySendTo?: readonly string[] | null;
 }
 
-export class PeerRights {
+export class PeerAccessPolicy {
   constructor(
-    private readonly deps: PeerRightsDeps,
-    private readonly options: PeerRightsOptions,
+    private readonly deps: PeerAccessPolicyDeps,
+    private readonly options: PeerAccessPolicyOptions,
   ) {}
 
   /**
    * Returns why a peer may not read data from this node, if so. Every admitted member and the repository may read
-   * (docs/TRUST.md).
+   * (docs/design/trust.md).
    */
   mayRead(peer: string): string | undefined {
     return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'you are not a member of this network';
@@ -63,7 +63,7 @@ export class PeerRights {
     return this.mayHold(this.deps.peers.nameOf(peer));
   }
 
-  toBlobs(): BlobAccess {
+  toBlobs(): BlobAccessPolicy {
     return {
       mayServe: (peer) => toDecision(this.mayRead(peer)),
       mayHold: (peer, ref) => {
@@ -83,14 +83,14 @@ export class PeerRights {
    * Whether this node accepts data of the owner's institution. Used when the sender's is not allowed, since a node also
    * sends its hosted users' data.
    */
-  private holdsDataOf(owner: Owner): boolean {
+  private holdsDataOf(owner: AccountOrBlobOwner): boolean {
     const policy = this.deps.placement?.policy;
     if (policy === undefined) return false;
     const { institution } = policy.factsOf(owner);
     return institution !== undefined && this.mayHold(institution) === undefined && policy.mayPlace(owner, policy.self);
   }
 
-  private async hasAllowedOwner(rules: BlobRules, blob: string): Promise<boolean> {
+  private async hasAllowedOwner(rules: BlobPlacementRules, blob: string): Promise<boolean> {
     if ((await rules.localOwners(blob)).some((owner) => this.holdsDataOf(owner))) return true;
     // If the repository does not respond, reject the blob; the sender offers it again later.
     const owners = await rules.ownersOf(blob).catch(() => []);

@@ -3,43 +3,43 @@
  * them.
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import type { FastLane } from '../../protocol/blobs/fast-lane.js';
-import type { Pace } from '../../protocol/blobs/pace.js';
+import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
+import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import { type PublishedBlobs, serveBlobs } from '../../protocol/blobs/serve.js';
-import { MEMBERS_PAGE_CHARS, membersCall, reachCall } from '../../protocol/calls/members.js';
+import { indirectProbeCall, MEMBERS_PAGE_CHARS, membersCall } from '../../protocol/calls/members.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { serveLog } from '../../protocol/log/exchange.js';
+import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
-import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Detection } from './detection.js';
-import type { Faults } from './faults.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import type { FailureDetectionService } from './detection.js';
+import type { GameDayFaultInjector } from './faults.js';
 import type { TransferRules } from './lanes.js';
-import type { OriginCheck } from './origin-check.js';
+import type { AccountOriginValidator } from './origin-check.js';
 import type { PeerBook } from './peer-book.js';
-import type { PeerRights } from './peer-rights.js';
+import type { PeerAccessPolicy } from './peer-rights.js';
 
 export interface PeerServicesDeps {
   host: Host;
-  fastLane: FastLane;
+  fastLane: FastTransferChannel;
   coordinator: string;
   members: MemberList;
   peers: Pick<PeerBook, 'status'>;
-  rights: PeerRights;
+  rights: PeerAccessPolicy;
   placement?: TransferRules | undefined;
-  origins: Pick<OriginCheck, 'whyNot'>;
-  detection: Pick<Detection, 'call'>;
-  faults: Pick<Faults, 'call'>;
+  origins: Pick<AccountOriginValidator, 'whyNot'>;
+  detection: Pick<FailureDetectionService, 'call'>;
+  faults: Pick<GameDayFaultInjector, 'call'>;
   accountLog: AccountLog;
   blobs: BlobStore;
   /** The files of bundles, which every member may fetch. */
   published?: PublishedBlobs | undefined;
-  pacePublished?: Pace | undefined;
+  pacePublished?: BandwidthThrottle | undefined;
   store: Store;
   storeId: string;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
@@ -56,17 +56,19 @@ const REACH_MS = 2000;
 export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   const { host, fastLane, members, rights, placement, blobs, store, storeId, clock, log } = deps;
   await serveCalls({ host, clock, log }, 'members', [
-    answer(membersCall, async ({ version, after }) => {
+    defineRpcHandler(membersCall, async ({ version, after }) => {
       const ours = members.version();
       if (ours.digest === version.digest) return { version: ours, tokens: [] };
       const { tokens, next } = members.page(after, MEMBERS_PAGE_CHARS);
       return { version: ours, tokens, ...(next === undefined ? {} : { next }) };
     }),
-    answer(reachCall, async ({ peer }, { signal }) => ({ reached: await probePeer(deps, peer, signal) })),
+    defineRpcHandler(indirectProbeCall, async ({ peer }, { signal }) => ({
+      reached: await probePeer(deps, peer, signal),
+    })),
     deps.detection.call(),
     deps.faults.call(host),
   ]);
-  await serveLog({
+  await serveAccountLogProtocol({
     host,
     log: deps.accountLog,
     store,
@@ -90,7 +92,7 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
   const access = { ...rights.toBlobs(), whyNotGiven };
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
-  await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
+  await host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {
       stream.abort(new Error('only the coordinator may open an HTTP tunnel to this node'));
       return;
@@ -109,7 +111,7 @@ async function probePeer(deps: PeerServicesDeps, peer: string, signal: AbortSign
   try {
     await within(clock, REACH_MS, signal, async (limit) => {
       if (!host.isConnected(peer)) await host.connect(peer, peers.status(peer)?.addresses ?? [], limit);
-      await call(host, peer, membersCall, { version: members.version() }, limit);
+      await callPeer(host, peer, membersCall, { version: members.version() }, limit);
     });
     return true;
   } catch {

@@ -8,11 +8,11 @@
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const PROVIDE_MS = 20_000;
 const CONCURRENT_PROVIDES_MAX = 4;
@@ -21,18 +21,18 @@ const REPUBLISH_MS = 12 * 3600 * 1000;
 const SETTLE_MS = 2000;
 /** Maximum number of new blobs queued for publishing. Beyond it, all blobs are scanned instead. */
 const WAITING_MAX = 10_000;
-export const UNPACED_ACCOUNTS = 100;
+export const UNTHROTTLED_DHT_ACCOUNTS_MAX = 100;
 /**
  * Pause between the provider records of throttled accounts. Shortened if a round would exceed the republish interval.
  */
-export const ACCOUNT_PAUSE_MS = 1000;
+export const DHT_ACCOUNT_PUBLISH_PAUSE_MS = 1000;
 
 /** Returns the DHT key under which an account's home node is published. */
-export function accountKey(account: string): string {
+export function getAccountDhtKey(account: string): string {
   return `account/${account}`;
 }
 
-export interface ProvidingDeps {
+export interface DhtProviderPublisherDeps {
   host: Pick<Host, 'provide' | 'onPeer'>;
   blobs: Pick<BlobStore, 'list' | 'onAdded'>;
   /** Lists the accounts whose home is this node. */
@@ -43,22 +43,22 @@ export interface ProvidingDeps {
   log: Logger;
 }
 
-export class Providing implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
-  private readonly accountsWakeup: Wakeup;
+export class DhtProviderPublisher implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  private readonly accountsWakeup: WakeupSignal;
   private readonly fresh = new Set<string>();
   private areBlobsDue = true;
   private areAccountsDue = true;
   private readonly releases: (() => void)[] = [];
 
   constructor(
-    private readonly deps: ProvidingDeps,
+    private readonly deps: DhtProviderPublisherDeps,
     private readonly options: { bytesMin: number },
   ) {
-    this.background = new Background({ log: deps.log });
-    this.wakeup = new Wakeup(deps.clock);
-    this.accountsWakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
+    this.accountsWakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -135,10 +135,10 @@ export class Providing implements Part {
 
   private async *pacedAccounts(signal: AbortSignal): AsyncIterable<string> {
     const accounts = [...this.deps.homed()];
-    const pauseMs = Math.min(ACCOUNT_PAUSE_MS, REPUBLISH_MS / accounts.length);
+    const pauseMs = Math.min(DHT_ACCOUNT_PUBLISH_PAUSE_MS, REPUBLISH_MS / accounts.length);
     for (const [index, account] of accounts.entries()) {
-      if (index >= UNPACED_ACCOUNTS) await sleep(this.deps.clock, pauseMs, signal).catch(() => {});
-      yield accountKey(account);
+      if (index >= UNTHROTTLED_DHT_ACCOUNTS_MAX) await sleep(this.deps.clock, pauseMs, signal).catch(() => {});
+      yield getAccountDhtKey(account);
     }
   }
 

@@ -1,5 +1,5 @@
 /**
- * Maintains the registration stream to the coordinator. The node sends a hello, then a heartbeat (`digest`) every
+ * Maintains the registration stream to the coordinator. The node sends a hello, then a heartbeat (`registerHeartbeatSchema`) every
  * second and after writes; the coordinator sends updates and commands. A broken stream is reopened with backoff, and no
  * essential state depends on it alone.
  * A rejection is stored for display and retried slowly, because most (wrong clock, version too old) need an operator's
@@ -8,15 +8,15 @@
 import type { z } from 'zod';
 import type { Reachability } from '../../protocol/calls/join.js';
 import {
-  type Command,
-  type digest,
-  type ErasureNews,
+  type CoordinatorAccountCommand,
+  type CoordinatorToNodeMessage,
+  type ErasureSyncState,
   type HelloMessage,
+  type nodeToCoordinatorSchema,
   type PeerStatus,
-  type RegisterDown,
   registerChannel,
-  type registerUp,
-  type welcome,
+  type registerHeartbeatSchema,
+  type registerWelcomeSchema,
 } from '../../protocol/calls/register.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import {
@@ -27,17 +27,17 @@ import {
   errorFromCode,
   isDomainError,
 } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
-import { orAborted, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
-import { LIMITS } from '../../protocol/wire/limits.js';
+import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { compareVersions, FIRST_VERSION } from '../../protocol/wire/versions.js';
 
 export const registrationErrors = defineErrors('registration', {
@@ -58,12 +58,12 @@ export const registrationErrors = defineErrors('registration', {
   },
 });
 
-export type Hello = Omit<HelloMessage, 'kind' | 'time' | 'members'>;
-export type Welcome = z.output<typeof welcome>;
-export type DigestFields = Omit<z.input<typeof digest>, 'kind' | 'sequence'>;
-type Channel = MessageChannel<typeof registerUp, typeof registerChannel.down>;
+export type RegistrationHello = Omit<HelloMessage, 'kind' | 'time' | 'members'>;
+export type RegistrationWelcome = z.output<typeof registerWelcomeSchema>;
+export type HeartbeatFields = Omit<z.input<typeof registerHeartbeatSchema>, 'kind' | 'sequence'>;
+type Channel = MessageChannel<typeof nodeToCoordinatorSchema, typeof registerChannel.down>;
 
-export interface RegistrationDeps {
+export interface CoordinatorRegistrationDeps {
   host: Pick<Host, 'peerId' | 'connect' | 'openStream' | 'isConnected'> & Partial<Pick<Host, 'disconnect'>>;
   members: MemberList;
   clock: Clock;
@@ -76,17 +76,17 @@ export interface RegistrationDeps {
    * Builds the hello message. `requestedStart` is an earlier start of this data folder that the coordinator wants
    * included.
    */
-  hello: (requestedStart?: string) => Hello | Promise<Hello>;
-  digest: () => DigestFields;
+  hello: (requestedStart?: string) => RegistrationHello | Promise<RegistrationHello>;
+  digest: () => HeartbeatFields;
   /** Throws if a welcome or heartbeat comes from a coordinator that has been replaced. */
-  checkTerm?: (from: Pick<Welcome, 'term' | 'roster'>) => Promise<void>;
-  onWelcome: (welcome: Welcome) => Promise<void>;
+  checkTerm?: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
+  onWelcome: (welcome: RegistrationWelcome) => Promise<void>;
   /**
    * Called when a registration attempt fails, so that the node falls back on local state. Not called if the data folder
    * was rejected as a copy.
    */
   onAway: () => void;
-  onErasures?: ((news: ErasureNews) => void) | undefined;
+  onErasures?: ((news: ErasureSyncState) => void) | undefined;
   onPeers: (peers: PeerStatus[]) => void;
   /**
    * Called with the coordinator's progress token, which the next hello returns so that the coordinator can detect its
@@ -103,7 +103,7 @@ export interface RegistrationDeps {
    */
   askStanding?: (signal: AbortSignal) => Promise<boolean>;
   /** Executes a coordinator command. It is acknowledged afterwards, with the error code if this throws. */
-  onCommand: (command: Command) => Promise<void>;
+  onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
 }
 
 /** Time without a message after which the coordinator is considered down. It sends a heartbeat every second. */
@@ -131,16 +131,16 @@ const REVOCATION_CHECK_EVERY = 30;
  * Returns the earlier node start that a rejection asks for. A restored coordinator may know none of the starts that fit
  * in a hello.
  */
-function getRequestedStart(message: RegisterDown | undefined): string | undefined {
+function getRequestedStart(message: CoordinatorToNodeMessage | undefined): string | undefined {
   if (message?.kind !== 'refused' || message.code !== 'register/restored') return undefined;
   const { start } = message.data;
   return typeof start === 'string' ? start : undefined;
 }
 
-export class Registration implements Part {
-  private readonly background: Background;
+export class CoordinatorRegistration implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private readonly listeners = new Listeners<boolean>();
-  private readonly wakeup: Wakeup;
+  private readonly wakeup: WakeupSignal;
   private dialling: AbortController | undefined;
   private sequence = 0;
   private markTried: () => void = () => {};
@@ -164,11 +164,11 @@ export class Registration implements Part {
   private remoteVersion: string | undefined;
 
   constructor(
-    private readonly deps: RegistrationDeps,
+    private readonly deps: CoordinatorRegistrationDeps,
     private readonly options: { heartbeatMs: number },
   ) {
-    this.background = new Background({ log: deps.log });
-    this.wakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -259,7 +259,7 @@ export class Registration implements Part {
 
   private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
     const { host, coordinator, members, clock } = this.deps;
-    const limit = startDeadline(clock, LIMITS.register.deadlineMs, signal);
+    const limit = startDeadline(clock, PROTOCOL_LIMITS.register.deadlineMs, signal);
     this.isWelcome = false;
     let channel: Channel | undefined;
     let welcomed: Promise<void> | undefined;
@@ -269,7 +269,7 @@ export class Registration implements Part {
     try {
       await this.connect(limit.signal);
       let oldest: string | undefined;
-      const greet = async (requestedStart?: string): Promise<[Channel, RegisterDown | undefined]> => {
+      const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
         const opened = await openChannel(host, coordinator, registerChannel, limit.signal, clock);
         channel = opened;
         const hello = await this.deps.hello(requestedStart);
@@ -322,7 +322,7 @@ export class Registration implements Part {
     this.dialling = dialling;
     const dial = host.connect(coordinator, this.deps.addresses(), signal);
     try {
-      await orAborted(dial, dialling.signal);
+      await raceWithAbortSignal(dial, dialling.signal);
     } catch (error) {
       if (!dialling.signal.aborted) throw error;
     } finally {
@@ -345,7 +345,7 @@ export class Registration implements Part {
    * Runs the post-registration work and then marks the node as registered. On failure, aborts the stream so that it is
    * reopened.
    */
-  private async welcome(welcome: Welcome, channel: Channel, onRegistered: () => void): Promise<void> {
+  private async welcome(welcome: RegistrationWelcome, channel: Channel, onRegistered: () => void): Promise<void> {
     try {
       await this.deps.onWelcome(welcome);
     } catch (error) {
@@ -420,7 +420,7 @@ export class Registration implements Part {
   }
 
   /** Converts the coordinator's rejection to an error, and stores it for display until a registration succeeds. */
-  private refusedBy({ code, data, message }: Extract<RegisterDown, { kind: 'refused' }>): DomainError {
+  private refusedBy({ code, data, message }: Extract<CoordinatorToNodeMessage, { kind: 'refused' }>): DomainError {
     const own = code === 'register/revoked' ? this.ownRevocation() : undefined;
     const problem = own ?? errorFromCode(code, data, message);
     this.problem = problem;
@@ -429,7 +429,7 @@ export class Registration implements Part {
     return problem;
   }
 
-  private async handleMessage(message: RegisterDown, channel: Channel): Promise<void> {
+  private async handleMessage(message: CoordinatorToNodeMessage, channel: Channel): Promise<void> {
     if (message.kind === 'members') await this.deps.members.merge(message.tokens);
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
@@ -447,7 +447,7 @@ export class Registration implements Part {
     }
   }
 
-  private async executeCommand(id: number, command: Command, channel: Channel): Promise<void> {
+  private async executeCommand(id: number, command: CoordinatorAccountCommand, channel: Channel): Promise<void> {
     const { log } = this.deps;
     let code: string | undefined;
     try {

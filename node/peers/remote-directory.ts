@@ -9,12 +9,12 @@ import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { CallDef } from '../../protocol/wire/rpc.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import type { Directory, DirectoryAccount } from '../accounts/directory.js';
-import type { WaitingChanges } from '../network/homes/waiting.js';
-import type { TakeoverWait } from './takeover-wait.js';
+import type { StrandedChanges } from '../network/homes/stranded-changes.js';
+import type { StandbyTakeoverRetrier } from './takeover-wait.js';
 
-export interface Located {
+export interface AccountHomeLocation {
   home: string;
   epoch: number;
   serves: boolean;
@@ -27,7 +27,7 @@ export class RemoteDirectory implements Directory {
     private readonly deps: {
       host: Pick<Host, 'openStream' | 'isConnected'>;
       coordinator: string;
-      takeover?: Pick<TakeoverWait, 'retry'>;
+      takeover?: Pick<StandbyTakeoverRetrier, 'retry'>;
       /** Stores a lease that arrived in a response. Awaited before the response is returned. */
       onLease: (account: string, epoch: number, token: string) => Promise<void>;
     },
@@ -99,7 +99,7 @@ export class RemoteDirectory implements Directory {
     await this.callDirectory(directoryCalls.recall, { account });
   }
 
-  locate(account: string): Promise<Located> {
+  locate(account: string): Promise<AccountHomeLocation> {
     return this.callDirectory(directoryCalls.locate, { account });
   }
 
@@ -153,7 +153,7 @@ export class RemoteDirectory implements Directory {
   }
 
   /** Returns the account's changes that still exist only on the other nodes that wrote them. */
-  async waiting(account: string): Promise<WaitingChanges[]> {
+  async waiting(account: string): Promise<StrandedChanges[]> {
     const { waiting } = await this.callDirectory(directoryCalls.waiting, { account });
     return waiting.map(({ name, changes, things }) => ({ name, changes, things }));
   }
@@ -177,7 +177,7 @@ export class RemoteDirectory implements Directory {
   ): Promise<z.output<Res>> {
     if (!this.deps.host.isConnected(this.deps.coordinator)) throw directoryErrors('away');
     try {
-      return await call(this.deps.host, this.deps.coordinator, def, request);
+      return await callPeer(this.deps.host, this.deps.coordinator, def, request);
     } catch (cause) {
       // Rethrow the directory's own rejections. Transport failures become `directory/away`.
       if (cause instanceof DomainError && !/^(wire|host|stream)\//.test(cause.code)) throw cause;

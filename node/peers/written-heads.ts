@@ -3,11 +3,15 @@
  * (coordinator/repository/heads.ts).
  */
 
-import { segmentKeyText } from '../../protocol/account/entry.js';
-import { type Thing, thingsOf } from '../../protocol/account/things.js';
-import { type AccountHead, DIGEST_THINGS_MAX, HEAD_THINGS_MAX } from '../../protocol/calls/register.js';
+import { type ChangedObject, getChangedObjects } from '../../protocol/account/changed-objects.js';
+import { formatSegmentKey } from '../../protocol/account/entry.js';
+import {
+  type AccountHead,
+  CHANGED_ITEMS_PER_HEAD_MAX,
+  HEARTBEAT_CHANGED_ITEMS_MAX,
+} from '../../protocol/calls/register.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 
 /**
  * Maximum number of segments with unreported changes. Beyond it the oldest is dropped, and reported at its next change.
@@ -16,10 +20,10 @@ const SEGMENTS_MAX = 50_000;
 
 interface PendingHead extends Omit<AccountHead, 'things'> {
   /** The changed items, keyed by kind and id, with the most recently changed last. */
-  things: Map<string, Thing & { seq: number }>;
+  things: Map<string, ChangedObject & { seq: number }>;
 }
 
-export class WrittenHeads implements Part {
+export class UnreportedSegmentHeads implements LifecycleService {
   private readonly changed = new Map<string, PendingHead>();
   private release: (() => void) | undefined;
 
@@ -35,16 +39,16 @@ export class WrittenHeads implements Part {
       if (!own) return;
       for (const entry of entries) {
         const { epoch, writer, seq } = entry;
-        const key = segmentKeyText({ account, epoch, writer });
+        const key = formatSegmentKey({ account, epoch, writer });
         const written = this.changed.get(key) ?? { account, epoch, writer, seq, things: new Map() };
         this.changed.set(key, written);
         written.seq = seq;
-        for (const thing of thingsOf(entry)) {
+        for (const thing of getChangedObjects(entry)) {
           const name = `${thing.kind}/${thing.id}`;
           written.things.delete(name);
           written.things.set(name, { ...thing, seq });
         }
-        while (written.things.size > HEAD_THINGS_MAX)
+        while (written.things.size > CHANGED_ITEMS_PER_HEAD_MAX)
           written.things.delete(written.things.keys().next().value as string);
       }
       if (this.changed.size > SEGMENTS_MAX) this.changed.delete(this.changed.keys().next().value as string);
@@ -64,7 +68,7 @@ export class WrittenHeads implements Part {
     const heads: AccountHead[] = [];
     let things = 0;
     for (const [key, written] of this.changed) {
-      if (heads.length >= max || things + written.things.size > DIGEST_THINGS_MAX) break;
+      if (heads.length >= max || things + written.things.size > HEARTBEAT_CHANGED_ITEMS_MAX) break;
       this.changed.delete(key);
       things += written.things.size;
       heads.push({ ...written, things: [...written.things.values()] });

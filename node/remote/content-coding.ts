@@ -12,15 +12,15 @@ const UNSUPPORTED = ['zstd', 'compress', 'x-compress'];
 const CODINGS_MAX = 3;
 
 /** Removes a response's content codings. Like browsers, ignores unknown labels such as a misconfigured `UTF-8`. */
-export function decoded(bytes: AsyncIterable<Buffer>, codings: readonly string[]): AsyncIterable<Buffer> {
+export function decodeContentEncoding(bytes: AsyncIterable<Buffer>, codings: readonly string[]): AsyncIterable<Buffer> {
   if (codings.length > CODINGS_MAX || codings.some((coding) => UNSUPPORTED.includes(coding))) {
     throw new Error(`its server uses an unsupported content encoding (${codings.join(', ').slice(0, 100)})`);
   }
   const decoders = codings.flatMap((coding) => DECODERS.get(coding)?.() ?? []);
-  return decoders.reduceRight(through, bytes);
+  return decoders.reduceRight(pipeThroughDecoder, bytes);
 }
 
 /** Pipes a stream through a decoder, propagating errors from both to the reader. */
-export function through(bytes: AsyncIterable<Buffer>, decoder: Transform): AsyncIterable<Buffer> {
+export function pipeThroughDecoder(bytes: AsyncIterable<Buffer>, decoder: Transform): AsyncIterable<Buffer> {
   return pipeline(Readable.from(bytes, { objectMode: false }), decoder, () => {});
 }

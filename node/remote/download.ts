@@ -6,26 +6,26 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { sleep } from '../../protocol/runtime/clock.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
-import { decoded } from './content-coding.js';
-import { HostPauses, retryAfterMs } from './host-pauses.js';
-import { followRedirects, httpTransfer, rangeHeaders, statusReason } from './http.js';
-import { shownUrl } from './reach.js';
+import { formatRedactedUrl } from './allowed-hosts.js';
+import { decodeContentEncoding } from './content-coding.js';
+import { HostRateLimits, retryAfterMs } from './host-pauses.js';
+import { describeHttpStatus, followRedirects, rangeHeaders, responseToDownload } from './http.js';
 import {
   allowedAddresses,
   type DownloadDeps,
   type DownloadOptions,
-  FILE_CHANGED,
-  failureReason,
-  type Remote,
-  type Span,
-  type Transfer,
+  type DownloadRange,
+  describeDownloadFailure,
+  FILE_CHANGED_MESSAGE,
+  type OpenDownload,
+  type RemoteFileRequest,
   TransientError,
 } from './transfer.js';
-import { contactedUrl, readZipMember, zipMemberOf } from './zip-member.js';
+import { parseZipMemberUrl, readZipMember, resolveDownloadUrl } from './zip-member.js';
 
-export type { DownloadDeps, DownloadOptions, Remote };
+export type { DownloadDeps, DownloadOptions, RemoteFileRequest };
 
 const DOWNLOAD_TIMEOUT_MS = 24 * 60 * 60 * 1000;
 /** Maximum number of consecutive failures without receiving any data. */
@@ -47,12 +47,12 @@ const TRANSIENT_CODES = new Set([
 ]);
 
 /** Part of the file has arrived and the server cannot resume, so only a new download can succeed. */
-export class BrokenOff extends Error {}
+export class UnresumableDownloadError extends Error {}
 
 /** Carries an error that reaches the caller unchanged, as its `cause`. */
 class Rejected extends Error {}
 
-export function tooLarge(bytesMax: number): Error {
+export function downloadTooLargeError(bytesMax: number): Error {
   return new Error(`The file exceeds this node's size limit of ${bytesMax} bytes.`);
 }
 
@@ -60,10 +60,14 @@ export function tooLarge(bytesMax: number): Error {
  * Streams the content of a remote file.
  * @throws A plain `Error` worded for the user who supplied the URL
  */
-export async function* download(deps: DownloadDeps, remote: Remote, options: DownloadOptions): AsyncGenerator<Buffer> {
+export async function* download(
+  deps: DownloadDeps,
+  remote: RemoteFileRequest,
+  options: DownloadOptions,
+): AsyncGenerator<Buffer> {
   const ended = new AbortController();
   const limit = startDeadline(deps.clock, DOWNLOAD_TIMEOUT_MS, options.signal, ended.signal);
-  const member = zipMemberOf(remote.url);
+  const member = parseZipMemberUrl(remote.url);
   const source = member ? { ...remote, url: member.archive.href } : remote;
   const file = new RemoteFile(deps, source, { ...options, signal: limit.signal });
   try {
@@ -81,9 +85,11 @@ export async function* download(deps: DownloadDeps, remote: Remote, options: Dow
     if (cause instanceof Rejected) throw cause.cause;
     options.signal.throwIfAborted();
     if (limit.signal.aborted) throw new Error('The download took longer than a day.');
-    const url = contactedUrl(remote.url);
-    const message = `${url ? shownUrl(url) : 'The URL'} could not be fetched: ${failureReason(cause)}.`;
-    throw cause instanceof BrokenOff ? new BrokenOff(message, { cause }) : new Error(message, { cause });
+    const url = resolveDownloadUrl(remote.url);
+    const message = `${url ? formatRedactedUrl(url) : 'The URL'} could not be fetched: ${describeDownloadFailure(cause)}.`;
+    throw cause instanceof UnresumableDownloadError
+      ? new UnresumableDownloadError(message, { cause })
+      : new Error(message, { cause });
   } finally {
     // Close any connection that a decoder's read-ahead left open, and cancel the deadline.
     ended.abort();
@@ -91,7 +97,7 @@ export async function* download(deps: DownloadDeps, remote: Remote, options: Dow
 }
 
 function checkSize(bytes: number, { bytesMax }: DownloadOptions): void {
-  if (bytes > bytesMax) throw new Rejected('too large', { cause: tooLarge(bytesMax) });
+  if (bytes > bytesMax) throw new Rejected('too large', { cause: downloadTooLargeError(bytesMax) });
 }
 
 function isTransient(error: unknown): boolean {
@@ -99,16 +105,16 @@ function isTransient(error: unknown): boolean {
 }
 
 class RemoteFile {
-  private readonly pauses: HostPauses;
+  private readonly pauses: HostRateLimits;
   private readonly waitMaxMs: number;
   private waitedMs = 0;
 
   constructor(
     private readonly deps: DownloadDeps,
-    private readonly remote: Remote,
+    private readonly remote: RemoteFileRequest,
     private readonly options: DownloadOptions,
   ) {
-    this.pauses = deps.pauses ?? new HostPauses();
+    this.pauses = deps.pauses ?? new HostRateLimits();
     this.waitMaxMs = options.waitMaxMs ?? WAIT_MAX_MS;
   }
 
@@ -126,18 +132,18 @@ class RemoteFile {
       yield first.value;
       yield* encoded;
     }
-    yield* decoded(all(), codings);
+    yield* decodeContentEncoding(all(), codings);
   }
 
   /** Yields exactly the bytes of the span, over as many connections as it takes. */
-  async *read({ from, to }: Span, onStart?: (transfer: Transfer) => void): AsyncGenerator<Buffer> {
+  async *read({ from, to }: DownloadRange, onStart?: (transfer: OpenDownload) => void): AsyncGenerator<Buffer> {
     const { onProgress, onSize, signal } = this.options;
     let size: number | undefined;
     let version: string | undefined;
     let arrived = 0;
     let failures = 0;
     for (let tries = 0; ; tries++) {
-      let transfer: Transfer | undefined;
+      let transfer: OpenDownload | undefined;
       try {
         transfer = await this.open({ from: from + arrived, to, version: arrived > 0 ? version : undefined });
         if (arrived === 0) {
@@ -152,7 +158,7 @@ class RemoteFile {
           arrived += chunk.length;
           failures = 0;
           checkSize(arrived, this.options);
-          if (size !== undefined && arrived > size) throw new Error(FILE_CHANGED);
+          if (size !== undefined && arrived > size) throw new Error(FILE_CHANGED_MESSAGE);
           onProgress?.(arrived, size);
           yield chunk;
         }
@@ -160,15 +166,16 @@ class RemoteFile {
         throw new TransientError('the connection closed before the whole file was received');
       } catch (error) {
         if (signal.aborted || !isTransient(error) || failures >= FAILURES_MAX || tries >= RESUMED_MAX) throw error;
-        if (arrived > 0 && version === undefined) throw new BrokenOff(failureReason(error), { cause: error });
+        if (arrived > 0 && version === undefined)
+          throw new UnresumableDownloadError(describeDownloadFailure(error), { cause: error });
       } finally {
         transfer?.close();
       }
-      await sleep(this.deps.clock, pauseAfter(failures++, PAUSE), signal);
+      await sleep(this.deps.clock, getExponentialDelayMs(failures++, PAUSE), signal);
     }
   }
 
-  private async open(span: Span): Promise<Transfer> {
+  private async open(span: DownloadRange): Promise<OpenDownload> {
     const { deps, remote, options, pauses } = this;
     const request = { ...options, publicHeaders: rangeHeaders(span), beforeRequest: (url: URL) => this.awaitHost(url) };
     for (let refusals = 0; ; refusals++) {
@@ -181,13 +188,13 @@ class RemoteFile {
       const pauseMs = requestedPause(response, refusals, deps.clock.now());
       if (pauseMs === undefined) {
         pauses.served(url.host, deps.clock.monotonic());
-        return httpTransfer(remote, url, response, span, options.keepsGzip);
+        return responseToDownload(remote, url, response, span, options.keepsGzip);
       }
       response.destroy();
       // A longer pause is not shared, so that one response cannot block a host for all users for hours.
       if (pauseMs <= this.waitMaxMs) pauses.refused(url.host, pauseMs, deps.clock.monotonic());
       if (this.waitedMs + pauseMs > this.waitMaxMs || refusals >= REFUSALS_MAX) {
-        throw new Error(`${statusReason(response)}; ${retryAdvice(pauseMs)}`);
+        throw new Error(`${describeHttpStatus(response)}; ${retryAdvice(pauseMs)}`);
       }
     }
   }
@@ -210,7 +217,7 @@ class RemoteFile {
 }
 
 function requestedPause({ statusCode, headers }: IncomingMessage, refusals: number, now: number): number | undefined {
-  if (statusCode === 429) return retryAfterMs(headers, now) ?? pauseAfter(refusals, RATE_PAUSE);
+  if (statusCode === 429) return retryAfterMs(headers, now) ?? getExponentialDelayMs(refusals, RATE_PAUSE);
   return statusCode === 503 ? retryAfterMs(headers, now) : undefined;
 }
 

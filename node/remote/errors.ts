@@ -1,7 +1,7 @@
 /** Errors of file sources: the server-side locations from which users may import files. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
-export const sourceErrors = defineErrors('file-sources', {
+export const fileSourceErrors = defineErrors('file-sources', {
   unknown: {
     kind: 'not-found',
     say: 'This node has no file source "{id}".',

@@ -7,8 +7,15 @@ import { unescape as percentDecoded } from 'node:querystring';
 import { PassThrough } from 'node:stream';
 import { Client, enterPassiveModeIPv6, type FTPContext, FTPError, type FTPResponse } from 'basic-ftp';
 import { connectForPassiveTransfer, parsePasvResponse } from 'basic-ftp/dist/transfer.js';
-import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
-import { FILE_CHANGED, failureReason, IDLE_MS, type Span, type Transfer, TransientError } from './transfer.js';
+import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
+import {
+  DOWNLOAD_IDLE_TIMEOUT_MS,
+  type DownloadRange,
+  describeDownloadFailure,
+  FILE_CHANGED_MESSAGE,
+  type OpenDownload,
+  TransientError,
+} from './transfer.js';
 
 const DEFAULT_PORT = 21;
 const ADDRESSES_MAX = 4;
@@ -18,19 +25,19 @@ const REPLY_CHARS_MAX = 200;
 export async function openFtp(
   url: URL,
   addresses: readonly string[],
-  span: Span,
+  span: DownloadRange,
   signal: AbortSignal,
-): Promise<Transfer> {
+): Promise<OpenDownload> {
   if (span.to !== undefined) throw new Error('a part of a file can be fetched only over http or https');
   const { user, password, path } = partsOf(url);
-  const client = new Client(IDLE_MS);
+  const client = new Client(DOWNLOAD_IDLE_TIMEOUT_MS);
   client.prepareTransfer = (ftp) => enterPassiveMode(ftp, signal);
   const close = () => {
     signal.removeEventListener('abort', close);
     client.close();
   };
   signal.addEventListener('abort', close);
-  let file: Pick<Transfer, 'size' | 'version'>;
+  let file: Pick<OpenDownload, 'size' | 'version'>;
   try {
     await connect(client, addresses, Number(url.port || DEFAULT_PORT), signal);
     await client.login(user, password);
@@ -43,7 +50,7 @@ export async function openFtp(
   }
   if (span.version !== undefined && span.version !== file.version) {
     close();
-    throw new Error(FILE_CHANGED);
+    throw new Error(FILE_CHANGED_MESSAGE);
   }
   const size = file.size === undefined ? undefined : file.size - span.from;
   return { body: retrieve(client, path, span.from, signal), size, version: file.version, close };
@@ -92,11 +99,11 @@ async function enterPassiveMode(ftp: FTPContext, signal: AbortSignal): Promise<F
     if (ftp.closed) ftp.dataSocket = undefined;
     return reply;
   };
-  return orAborted(connected(), signal);
+  return raceWithAbortSignal(connected(), signal);
 }
 
 /** SIZE, MDTM and REST are extensions (RFC 3659). A transfer is resumed only if the server has all three. */
-async function describeFile(client: Client, path: string): Promise<Pick<Transfer, 'size' | 'version'>> {
+async function describeFile(client: Client, path: string): Promise<Pick<OpenDownload, 'size' | 'version'>> {
   const size = await ifSupported(client.size(path));
   const modified = await ifSupported(client.send(`MDTM ${path}`));
   const restart = await ifSupported(client.send('REST 0'));
@@ -134,7 +141,7 @@ function classified(cause: unknown): Error {
       .slice(0, REPLY_CHARS_MAX)
       .replace(/\p{Cc}+/gu, ' ')
       .replace(/\.$/, '');
-  if (!(cause instanceof FTPError)) return new TransientError(oneLine(failureReason(cause)), { cause });
+  if (!(cause instanceof FTPError)) return new TransientError(oneLine(describeDownloadFailure(cause)), { cause });
   const reason = `its server answered ${oneLine(cause.message)}`;
   return cause.code >= 500 ? new Error(reason, { cause }) : new TransientError(reason, { cause });
 }

@@ -1,20 +1,20 @@
 /** Remembers which servers have asked for a pause (`Retry-After`), so that other downloads do not prolong a rate limit. */
-import { Recent } from '../../protocol/runtime/recent.js';
+import { LruCache } from '../../protocol/runtime/lru-cache.js';
 
 const HOSTS_MAX = 1000;
 const PAUSE_MIN_MS = 1000;
 /** A rate limit response within this time after a pause counts as part of the same series. */
 const SERIES_GAP_MS = 60_000;
 
-export interface HostPause {
+export interface HostRateLimitPause {
   remainingMs: number;
   /** The time from the first refusal of the series to the end of the pause. */
   totalMs: number;
 }
 
 /** Tracks the rate limit pauses that hosts have requested. All times are monotonic. */
-export class HostPauses {
-  private readonly pauses = new Recent<string, { since: number; until: number }>(HOSTS_MAX);
+export class HostRateLimits {
+  private readonly pauses = new LruCache<string, { since: number; until: number }>(HOSTS_MAX);
 
   refused(host: string, pauseMs: number, now: number): void {
     const last = this.pauses.get(host);
@@ -28,7 +28,7 @@ export class HostPauses {
     if (last !== undefined) last.since = now;
   }
 
-  current(host: string, now: number): HostPause | undefined {
+  current(host: string, now: number): HostRateLimitPause | undefined {
     const last = this.pauses.get(host);
     if (last === undefined || last.until <= now) return undefined;
     return { remainingMs: last.until - now, totalMs: last.until - last.since };

@@ -3,16 +3,16 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import { parse as parseDisposition } from 'content-disposition';
-import { fileUrl } from './reach.js';
+import { parseDownloadUrl } from './allowed-hosts.js';
 import {
   allowedAddresses,
+  DOWNLOAD_IDLE_TIMEOUT_MS,
   type DownloadDeps,
   type DownloadOptions,
-  FILE_CHANGED,
-  IDLE_MS,
-  type Remote,
-  type Span,
-  type Transfer,
+  type DownloadRange,
+  FILE_CHANGED_MESSAGE,
+  type OpenDownload,
+  type RemoteFileRequest,
   TransientError,
 } from './transfer.js';
 
@@ -33,10 +33,10 @@ export interface RequestOptions extends Pick<DownloadOptions, 'privateHosts' | '
 /** Follows redirects and checks each host. Returns no response if the final URL uses FTP. */
 export async function followRedirects(
   deps: DownloadDeps,
-  remote: Remote,
+  remote: RemoteFileRequest,
   options: RequestOptions,
 ): Promise<{ url: URL; response?: IncomingMessage }> {
-  let url = fileUrl(remote.url);
+  let url = parseDownloadUrl(remote.url);
   let { headers = {}, form } = remote;
   let { sign } = options;
   for (let hops = 0; hops <= REDIRECTS_MAX; hops++) {
@@ -49,7 +49,7 @@ export async function followRedirects(
     const { location } = response.headers;
     if (status < 300 || status >= 400 || location === undefined) return { url, response };
     response.destroy();
-    const next = fileUrl(location, url);
+    const next = parseDownloadUrl(location, url);
     if (next?.origin !== url.origin) {
       headers = {};
       sign = undefined;
@@ -60,37 +60,39 @@ export async function followRedirects(
   throw new Error(`it redirects more than ${REDIRECTS_MAX} times`);
 }
 
-export function rangeHeaders(span: Span): Record<string, string> {
+export function rangeHeaders(span: DownloadRange): Record<string, string> {
   if (isWhole(span)) return {};
   const range = `bytes=${span.from}-${span.to === undefined ? '' : span.to - 1}`;
   return span.version === undefined ? { range } : { range, 'if-range': span.version };
 }
 
-function isWhole({ from, to }: Span): boolean {
+function isWhole({ from, to }: DownloadRange): boolean {
   return from === 0 && to === undefined;
 }
 
-export function statusReason({ statusCode, statusMessage = '' }: IncomingMessage): string {
+export function describeHttpStatus({ statusCode, statusMessage = '' }: IncomingMessage): string {
   return `its server answered ${statusCode} ${statusMessage}`.trim();
 }
 
 /** Wraps a response from `url` as a transfer. Closes it and throws if it does not contain the requested range. */
-export function httpTransfer(
-  remote: Remote,
+export function responseToDownload(
+  remote: RemoteFileRequest,
   url: URL,
   response: IncomingMessage,
-  span: Span,
+  span: DownloadRange,
   keepsGzip = false,
-): Transfer {
+): OpenDownload {
   const { statusCode: status = 0, headers } = response;
   const isSpan = isWhole(span)
     ? status === 200
     : status === 206 && headers['content-range']?.startsWith(`bytes ${span.from}-`);
   if (!isSpan) {
     response.destroy();
-    if (TRANSIENT_STATUSES.includes(status)) throw new TransientError(statusReason(response));
-    if (isWhole(span) || status >= 300) throw new Error(statusReason(response));
-    throw new Error(span.version === undefined ? 'its server does not support partial downloads' : FILE_CHANGED);
+    if (TRANSIENT_STATUSES.includes(status)) throw new TransientError(describeHttpStatus(response));
+    if (isWhole(span) || status >= 300) throw new Error(describeHttpStatus(response));
+    throw new Error(
+      span.version === undefined ? 'its server does not support partial downloads' : FILE_CHANGED_MESSAGE,
+    );
   }
   const length = /^\d+$/.test(headers['content-length'] ?? '') ? Number(headers['content-length']) : undefined;
   const canResume = (status === 206 || headers['accept-ranges'] === 'bytes') && remote.form === undefined;
@@ -100,7 +102,7 @@ export function httpTransfer(
   const isGzipFile =
     keepsGzip ||
     /^application\/(x-)?gzip/i.test(headers['content-type'] ?? '') ||
-    [name, url.pathname, fileUrl(remote.url)?.pathname].some((one) => GZIP_NAME.test(one ?? ''));
+    [name, url.pathname, parseDownloadUrl(remote.url)?.pathname].some((one) => GZIP_NAME.test(one ?? ''));
   return {
     body: response,
     size: span.to === undefined ? length : span.to - span.from,
@@ -121,11 +123,11 @@ function suggestedName(header = ''): string | undefined {
 async function send(
   deps: DownloadDeps,
   url: URL,
-  { headers, form }: Pick<Remote, 'headers' | 'form'>,
+  { headers, form }: Pick<RemoteFileRequest, 'headers' | 'form'>,
   options: RequestOptions,
 ): Promise<IncomingMessage> {
   const addresses = await allowedAddresses(deps, url, options);
-  const idleMs = form === undefined ? IDLE_MS : FORM_IDLE_MS;
+  const idleMs = form === undefined ? DOWNLOAD_IDLE_TIMEOUT_MS : FORM_IDLE_MS;
   const { request } = url.protocol === 'https:' ? https : http;
   const method = form === undefined ? 'GET' : 'POST';
   return new Promise((settle, fail) => {

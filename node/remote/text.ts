@@ -1,11 +1,15 @@
 /** Downloads a URL as text, with the same size and host restrictions as any other download. */
-import { type DownloadDeps, type DownloadOptions, download, type Remote } from './download.js';
+import { type DownloadDeps, type DownloadOptions, download, type RemoteFileRequest } from './download.js';
 
 /**
  * Downloads a URL and decodes it as UTF-8.
  * @throws A plain `Error` worded for the user who supplied the URL
  */
-export async function fetchText(deps: DownloadDeps, remote: Remote, options: DownloadOptions): Promise<string> {
+export async function fetchText(
+  deps: DownloadDeps,
+  remote: RemoteFileRequest,
+  options: DownloadOptions,
+): Promise<string> {
   const chunks: Buffer[] = [];
   for await (const chunk of download(deps, remote, options)) chunks.push(chunk);
   return Buffer.concat(chunks).toString('utf8');

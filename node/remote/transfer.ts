@@ -2,10 +2,10 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { HostPauses } from './host-pauses.js';
-import { hostOf, refusalOf } from './reach.js';
+import { checkDownloadHost, getBareHostname } from './allowed-hosts.js';
+import type { HostRateLimits } from './host-pauses.js';
 
-export interface Remote {
+export interface RemoteFileRequest {
   url: string;
   /** These headers go only to the URL's own server, not to one that it redirects to. */
   headers?: Record<string, string>;
@@ -18,7 +18,7 @@ export interface DownloadDeps {
   /** Resolves a host name to all its IP addresses. */
   resolve?: (host: string) => Promise<string[]>;
   /** Downloads that share this object all wait when a server tells one of them to. */
-  pauses?: HostPauses;
+  pauses?: HostRateLimits;
 }
 
 export interface DownloadOptions {
@@ -41,7 +41,7 @@ export interface DownloadOptions {
 }
 
 /** The byte range of a file that one connection requests. */
-export interface Span {
+export interface DownloadRange {
   from: number;
   /** The offset after the last byte. The default is the end of the file. */
   to?: number | undefined;
@@ -50,7 +50,7 @@ export interface Span {
 }
 
 /** An open connection that delivers a byte range of a file. */
-export interface Transfer {
+export interface OpenDownload {
   body: AsyncIterable<Buffer>;
   /** The length of the range, if the server reports it. */
   size: number | undefined;
@@ -63,8 +63,8 @@ export interface Transfer {
 }
 
 /** How long a server may send nothing before the connection times out. */
-export const IDLE_MS = 60_000;
-export const FILE_CHANGED = 'the file changed during the download';
+export const DOWNLOAD_IDLE_TIMEOUT_MS = 60_000;
+export const FILE_CHANGED_MESSAGE = 'the file changed during the download';
 
 /** A download error that a retry may fix, such as a busy server or a broken connection. */
 export class TransientError extends Error {}
@@ -78,10 +78,10 @@ export async function allowedAddresses(
   url: URL,
   { privateHosts, signal }: Pick<DownloadOptions, 'privateHosts' | 'signal'>,
 ): Promise<string[]> {
-  const host = hostOf(url);
+  const host = getBareHostname(url);
   const addresses = isIP(host) ? [host] : await resolve(host);
   signal.throwIfAborted();
-  const refusal = refusalOf(privateHosts, host, addresses);
+  const refusal = checkDownloadHost(privateHosts, host, addresses);
   if (refusal !== undefined) throw new Error(refusal);
   return addresses;
 }
@@ -101,7 +101,7 @@ const REASONS: Record<string, string> = {
 };
 
 /** Describes a failure in words that follow "could not be fetched:". */
-export function failureReason(error: unknown): string {
+export function describeDownloadFailure(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
   return REASONS[code] ?? message;
 }

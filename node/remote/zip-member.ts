@@ -4,8 +4,8 @@
  */
 import { buffer } from 'node:stream/consumers';
 import { crc32, createInflateRaw } from 'node:zlib';
-import { through } from './content-coding.js';
-import { fileUrl, webUrl } from './reach.js';
+import { parseDownloadUrl, parseHttpUrl } from './allowed-hosts.js';
+import { pipeThroughDecoder } from './content-coding.js';
 
 export interface ZipMember {
   archive: URL;
@@ -31,15 +31,15 @@ const DESCRIPTOR_SIGNATURE = 0x08074b50;
 const FLAG = { encrypted: 1, hasDescriptor: 8 };
 const METHOD = { stored: 0, deflated: 8 };
 
-export function zipMemberOf(text: string): ZipMember | undefined {
+export function parseZipMemberUrl(text: string): ZipMember | undefined {
   const [, source = '', offset, size] = MEMBER_URL.exec(text.trim()) ?? [];
-  const archive = webUrl(source);
+  const archive = parseHttpUrl(source);
   return archive && { archive, headerOffset: Number(offset), compressedSize: Number(size) };
 }
 
 /** Returns the URL that a download of the link contacts first, or undefined if the link cannot be downloaded. */
-export function contactedUrl(link: string): URL | undefined {
-  return zipMemberOf(link)?.archive ?? fileUrl(link);
+export function resolveDownloadUrl(link: string): URL | undefined {
+  return parseZipMemberUrl(link)?.archive ?? parseDownloadUrl(link);
 }
 
 /** Streams a zip member and verifies its checksum, which also detects a wrong size in the URL or a changed archive. */
@@ -65,7 +65,7 @@ export async function* readZipMember(
   let checksum = 0;
   if (compressedSize > 0) {
     const stored = read(start, compressedSize);
-    for await (const chunk of method === METHOD.stored ? stored : through(stored, createInflateRaw())) {
+    for await (const chunk of method === METHOD.stored ? stored : pipeThroughDecoder(stored, createInflateRaw())) {
       checksum = crc32(chunk, checksum);
       yield chunk;
     }

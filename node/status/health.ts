@@ -1,12 +1,12 @@
 /** Derives health issues from a node's status report, most severe first, each with a suggested fix. No I/O. */
-import type { Reason } from '../../protocol/ops/monitor/readiness.js';
-import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
-import { counted, inBytes, inTime } from '../../protocol/runtime/text/amounts.js';
-import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
+import type { NotReadyReason } from '../../protocol/ops/monitor/readiness.js';
+import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import type { IsolationProblem } from '../jobs/run-spec.js';
 import type { NodeReport } from './node-status.js';
 
-export interface Concern {
+export interface NodeHealthIssue {
   /** Severity. `problem`: users are affected or data may be lost. `notice`: worth checking. */
   level: 'problem' | 'notice';
   /** Description of the issue. */
@@ -25,9 +25,9 @@ const AT_RISK_WITH_HOURS_MS = 24 * 3_600_000;
  * Health inputs that the status report lacks. The report's `disk.freeBytes` is the space offered for replicas, not the
  * disk's free space.
  */
-export interface HealthFacts {
+export interface NodeHealthInputs {
   /** The reasons why /readyz reports the node as not ready. */
-  unready: readonly Reason[];
+  unready: readonly NotReadyReason[];
   /** Free disk space available for user data, above `minFreeBytes`. */
   roomBytes: number;
   minFreeBytes: number;
@@ -43,37 +43,38 @@ export interface HealthFacts {
 }
 
 const CHECK_DISK = 'Check that the disk is mounted and can be written, and read the log.';
-const FAULTS: Partial<Record<Reason, [what: string, mend: string]>> = {
+const FAULTS: Partial<Record<NotReadyReason, [what: string, mend: string]>> = {
   'disk-full': ['The disk is full, so new data is refused.', 'Free some space.'],
   'store-not-writable': ['The last write to the store failed, so changes are refused.', CHECK_DISK],
   'store-stalled': ['A write to the store has stalled, so changes are delayed.', CHECK_DISK],
 };
 
-export function concernsOf(
+export function findNodeHealthIssues(
   report: Pick<NodeReport, 'network' | 'copies' | 'scrub' | 'peers'>,
-  inputs: HealthFacts,
-): Concern[] {
+  inputs: NodeHealthInputs,
+): NodeHealthIssue[] {
   const { network, copies, scrub, peers } = report;
-  const found: Concern[] = [];
-  const note = (level: Concern['level'], what: string, hint: string) => found.push({ level, what, mend: hint });
+  const found: NodeHealthIssue[] = [];
+  const note = (level: NodeHealthIssue['level'], what: string, hint: string) => found.push({ level, what, mend: hint });
   for (const fault of inputs.unready.map((reason) => FAULTS[reason])) if (fault) note('problem', ...fault);
   if (inputs.roomBytes > 0 && inputs.roomBytes < 3 * inputs.minFreeBytes) {
-    note('notice', `The disk has room for only ${inBytes(inputs.roomBytes)} more.`, 'Free some space soon.');
+    note('notice', `The disk has room for only ${formatBytes(inputs.roomBytes)} more.`, 'Free some space soon.');
   }
   if (inputs.areJobsLocked)
     note('notice', 'The job lock is on, so no jobs start.', "Turn off the job lock in Galaxy's admin pages.");
-  if (inputs.isolationProblem) note('notice', notIsolatedText(inputs.isolationProblem), inputs.isolationProblem.remedy);
+  if (inputs.isolationProblem)
+    note('notice', formatIsolationWarning(inputs.isolationProblem), inputs.isolationProblem.remedy);
   const bad = (scrub?.damaged.objects ?? 0) + (scrub?.unreadable ?? 0);
   if (bad > 0) {
     const hint = network
       ? 'Damaged files are fetched again from other nodes. Check the disk.'
       : 'Check the disk, and restore a backup.';
-    note('problem', `Damaged or unreadable on this disk: ${counted(bad, 'file')}.`, hint);
+    note('problem', `Damaged or unreadable on this disk: ${pluralise(bad, 'file')}.`, hint);
   }
   if (inputs.unloadedTools > 0) {
     note(
       'notice',
-      `${counted(inputs.unloadedTools, 'tool')} could not be loaded.`,
+      `${pluralise(inputs.unloadedTools, 'tool')} could not be loaded.`,
       '`galaxy-node tool list` says why.',
     );
   }
@@ -105,13 +106,13 @@ export function concernsOf(
     if (copies.atRisk.objects > 0 && copies.atRisk.oldestAgeMs > usualMs) {
       note(
         'problem',
-        `${inBytes(copies.atRisk.bytes)} have had too few copies for up to ${inTime(copies.atRisk.oldestAgeMs)}.`,
+        `${formatBytes(copies.atRisk.bytes)} have had too few copies for up to ${formatDuration(copies.atRisk.oldestAgeMs)}.`,
         'Check replication.maxBytesPerSecond and replication.hours, and that other nodes are reachable and have free space.',
       );
     }
     if (network.reachable?.ok === false) {
       const { reason } = network.reachable;
-      note('notice', `The public URL failed its check: ${reason}.`, publicUrlMend(reason));
+      note('notice', `The public URL failed its check: ${reason}.`, getPublicUrlHint(reason));
     }
     const gone = peers.filter(({ liveness, awayUntil }) => liveness === 'dead' && awayUntil === undefined);
     if (gone.length > 0) {
@@ -126,10 +127,10 @@ export function concernsOf(
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 
-export function healthText(concerns: readonly Concern[]): string {
+export function formatHealthSummary(concerns: readonly NodeHealthIssue[]): string {
   const problems = concerns.filter(({ level }) => level === 'problem').length;
-  if (problems > 0) return `${counted(problems, 'problem')} ${problems === 1 ? 'needs' : 'need'} attention.`;
+  if (problems > 0) return `${pluralise(problems, 'problem')} ${problems === 1 ? 'needs' : 'need'} attention.`;
   return concerns.length > 0
-    ? `The node is working, with ${counted(concerns.length, 'notice')}.`
+    ? `The node is working, with ${pluralise(concerns.length, 'notice')}.`
     : 'The node is healthy.';
 }

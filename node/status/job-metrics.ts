@@ -5,22 +5,22 @@
 import { type JobOutcome, jobOutcomeState } from '../../protocol/account/kinds/job.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
-import { countBy, samplesOf } from '../../protocol/ops/monitor/samples.js';
+import { countByLabel, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Keeper } from '../jobs/dispatch/tracker.js';
-import type { Executor } from '../jobs/run-spec.js';
-import type { Phase, TrackedJob } from '../jobs/tracked.js';
+import type { JobTracker } from '../jobs/dispatch/tracker.js';
+import type { JobExecutor } from '../jobs/run-spec.js';
+import type { JobPhase, TrackedJob } from '../jobs/tracked.js';
 
-export interface JobSources {
-  keeper: Pick<Keeper, 'get' | 'all' | 'onChange'>;
-  executor: Pick<Executor, 'slots' | 'figures'>;
+export interface JobMetricSources {
+  keeper: Pick<JobTracker, 'get' | 'all' | 'onChange'>;
+  executor: Pick<JobExecutor, 'slots' | 'figures'>;
   log: Pick<AccountLog, 'onApplied'>;
   isLocked(): boolean;
   queueMax(): number;
   clock: Pick<Clock, 'monotonic'>;
 }
 
-const PHASES: readonly Phase[] = ['waiting', 'paused', 'queued', 'starting', 'running', 'ending', 'elsewhere'];
+const PHASES: readonly JobPhase[] = ['waiting', 'paused', 'queued', 'starting', 'running', 'ending', 'elsewhere'];
 const KINDS = ['tool', 'upload'] as const;
 const RUNNERS = ['local', 'batch', 'upload', 'lent'] as const;
 const BUCKETS = [0.1, 1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 24 * 3600];
@@ -35,11 +35,11 @@ const isActive = ({ phase }: TrackedJob) => phase === 'starting' || phase === 'r
  * Registers the job metrics. Call this before the job service starts, so that recovered jobs are observed entering the
  * queue.
  */
-export function declareJobs(metrics: Metrics, sources: JobSources): void {
+export function registerJobMetrics(metrics: Metrics, sources: JobMetricSources): void {
   const { keeper, executor } = sources;
   const all = metrics.once(() => [...keeper.all()]);
   metrics.gauges('galaxy_jobs', `Unfinished jobs. The state is one of ${PHASES.join(', ')}.`, ['state'], () =>
-    countBy(PHASES, all(), ({ phase }) => phase),
+    countByLabel(PHASES, all(), ({ phase }) => phase),
   );
   metrics.gauge(
     'galaxy_jobs_limit',
@@ -58,7 +58,7 @@ export function declareJobs(metrics: Metrics, sources: JobSources): void {
     'galaxy_job_runs',
     'Active jobs by runner: local, batch (Slurm), upload, or lent (jobs of other nodes).',
     ['runner'],
-    () => countBy(RUNNERS, all().filter(isActive), runnerOf),
+    () => countByLabel(RUNNERS, all().filter(isActive), runnerOf),
   );
   const pool = metrics.once(() => executor.figures?.());
   metrics.gauge('galaxy_job_slots', 'Job slots on this machine (jobs.slots).', () => executor.slots());
@@ -67,7 +67,7 @@ export function declareJobs(metrics: Metrics, sources: JobSources): void {
     'galaxy_job_handlers',
     'Job handler processes. The state is starting, serving or late.',
     ['state'],
-    () => samplesOf(pool()?.handlers),
+    () => toMetricSamples(pool()?.handlers),
   );
   metrics.total(
     'galaxy_job_handler_restarts_total',
@@ -76,7 +76,11 @@ export function declareJobs(metrics: Metrics, sources: JobSources): void {
   );
 }
 
-function registerWaitMetrics(metrics: Metrics, { keeper, clock }: JobSources, all: () => readonly TrackedJob[]): void {
+function registerWaitMetrics(
+  metrics: Metrics,
+  { keeper, clock }: JobMetricSources,
+  all: () => readonly TrackedJob[],
+): void {
   const queuedSince = new WeakMap<TrackedJob, number>();
   const waits = metrics.histogram(
     'galaxy_job_wait_seconds',
@@ -106,7 +110,7 @@ function registerWaitMetrics(metrics: Metrics, { keeper, clock }: JobSources, al
   );
 }
 
-function registerOutcomeMetrics(metrics: Metrics, { keeper, log }: JobSources): void {
+function registerOutcomeMetrics(metrics: Metrics, { keeper, log }: JobMetricSources): void {
   const ended = metrics.counter(
     'galaxy_jobs_ended_total',
     `Finished jobs of accounts whose home is this node. The outcome is one of ${jobOutcomeState.options.join(', ')}.`,

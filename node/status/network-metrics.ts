@@ -2,30 +2,30 @@
  * Metrics of a node's coordinator connection, peers and replication. A standalone node reports `galaxy_member` as 0 and
  * omits the other series, because its operator has chosen not to replicate.
  */
-import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
+import { registerP2pMetrics } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
-import { asFlag, countBy, inSeconds, samplesOf } from '../../protocol/ops/monitor/samples.js';
-import type { Current, NetworkStatus } from '../network/neighbours.js';
-import type { NetworkFacts } from '../network/network-facts.js';
-import type { Replication } from '../network/replication/replication.js';
+import { booleanToGauge, countByLabel, msToSeconds, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
+import type { NetworkClientRef, NetworkStatus } from '../network/network-client.js';
+import type { NetworkSnapshot } from '../network/network-snapshot.js';
+import type { DurabilityTracker } from '../network/replication/replication.js';
 
-export interface NetworkSources {
-  neighbours: Current<Pick<NetworkStatus, 'facts' | 'figures'>>;
-  replication: Pick<Replication, 'recentStatus' | 'lagMs'>;
+export interface NetworkMetricSources {
+  neighbours: NetworkClientRef<Pick<NetworkStatus, 'facts' | 'figures'>>;
+  replication: Pick<DurabilityTracker, 'recentStatus' | 'lagMs'>;
 }
 
 const MEMBER_STATES = ['alive', 'suspect', 'dead', 'away', 'left', 'unknown'];
 /** Maximum age of the replication status that a scrape reuses. Each heartbeat computes that status anyway. */
 const STATUS_AGE_MS = 5000;
 
-export function declareNetwork(metrics: Metrics, { neighbours, replication }: NetworkSources): void {
+export function registerNetworkMetrics(metrics: Metrics, { neighbours, replication }: NetworkMetricSources): void {
   const info = metrics.once(() => neighbours.now.facts());
   const stats = metrics.once(() => neighbours.now.figures());
   metrics.gauge('galaxy_member', '1 if the node is a member of a network, 0 if it is standalone.', () =>
     Number(info() !== undefined),
   );
   metrics.gauge('galaxy_coordinator_connected', '1 while the node is registered with the coordinator.', () =>
-    asFlag(info()?.registered),
+    booleanToGauge(info()?.registered),
   );
   metrics.gauge('galaxy_coordinator_refusing', '1 while the coordinator refuses the node.', () => {
     const known = info();
@@ -34,7 +34,7 @@ export function declareNetwork(metrics: Metrics, { neighbours, replication }: Ne
   metrics.gauge(
     'galaxy_credential_expiry_timestamp_seconds',
     "When the node's credential for the network expires. The coordinator renews it 60 days before.",
-    () => inSeconds(stats()?.credentialExpiresAt),
+    () => msToSeconds(stats()?.credentialExpiresAt),
   );
   metrics.gauges(
     'galaxy_members',
@@ -66,7 +66,7 @@ export function declareNetwork(metrics: Metrics, { neighbours, replication }: Ne
     () => copies()?.atRisk.bytes,
   );
   metrics.gauge('galaxy_copies_at_risk_age_seconds', 'Age of the oldest file that has too few copies.', () =>
-    inSeconds(copies()?.atRisk.oldestAgeMs),
+    msToSeconds(copies()?.atRisk.oldestAgeMs),
   );
   metrics.gauge(
     'galaxy_copies_at_risk_changes',
@@ -74,14 +74,16 @@ export function declareNetwork(metrics: Metrics, { neighbours, replication }: Ne
     () => copies()?.logAtRisk,
   );
   metrics.gauge('galaxy_replication_lag_seconds', 'Age of the oldest file that no other holder has.', () =>
-    inSeconds(info() && replication.lagMs()),
+    msToSeconds(info() && replication.lagMs()),
   );
-  metrics.gauge('galaxy_replication_paused', '1 while replication.paused is set.', () => asFlag(copies()?.paused));
+  metrics.gauge('galaxy_replication_paused', '1 while replication.paused is set.', () =>
+    booleanToGauge(copies()?.paused),
+  );
   metrics.totals(
     'galaxy_replication_sent_bytes_total',
     'Size of the copies that holders have confirmed. The purpose is copy or repair.',
     ['purpose'],
-    () => samplesOf(stats()?.sent.bytes),
+    () => toMetricSamples(stats()?.sent.bytes),
   );
   metrics.total(
     'galaxy_replication_failures_total',
@@ -92,16 +94,16 @@ export function declareNetwork(metrics: Metrics, { neighbours, replication }: Ne
     'galaxy_repair_bytes',
     'Size of the files that have lost a copy. The state is due (to be repaired) or awaited (the holder may still return).',
     ['state'],
-    () => samplesOf({ due: info()?.repair?.due.bytes, awaited: info()?.repair?.awaited.bytes }),
+    () => toMetricSamples({ due: info()?.repair?.due.bytes, awaited: info()?.repair?.awaited.bytes }),
   );
-  declareHost(metrics, () => stats()?.host);
+  registerP2pMetrics(metrics, () => stats()?.host);
 }
 
-function membersByState(info: NetworkFacts | undefined) {
+function membersByState(info: NetworkSnapshot | undefined) {
   if (info === undefined) return [];
   const away = new Set(info.statuses.filter(({ awayUntil }) => awayUntil !== undefined).map(({ peerId }) => peerId));
   const nodes = info.holders.filter(({ kind }) => kind === 'node');
-  return countBy(MEMBER_STATES, nodes, ({ peer }) =>
+  return countByLabel(MEMBER_STATES, nodes, ({ peer }) =>
     away.has(peer) ? 'away' : (info.livenessOf?.(peer) ?? 'unknown'),
   );
 }

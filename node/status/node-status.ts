@@ -4,7 +4,12 @@
  * drain. It only reads other services' state, and reports sizes and ages rather than internal queues.
  */
 
-import { type AccountView, contentOf, type DatasetRecord, hidOf } from '../../protocol/account/records.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  getDatasetContent,
+  getHistoryItemNumber,
+} from '../../protocol/account/records.js';
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
@@ -12,14 +17,14 @@ import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { ContentsQuery } from '../data/datasets/contents.js';
-import { type JobActivity, NO_ACTIVITY } from '../data/datasets/facts.js';
+import { type JobActivity, NO_JOB_ACTIVITY } from '../data/datasets/item-info.js';
 import { listItems } from '../data/datasets/listing.js';
-import { catchUp } from '../data/histories/tallies.js';
+import { refreshHistoryIndexes } from '../data/histories/account-indexes.js';
 import type { DrainStatus } from '../network/drain/report.js';
-import type { NetworkFacts, RepairStatus, WaitingElsewhere } from '../network/network-facts.js';
+import type { NetworkSnapshot, PendingRemoteChanges, RepairStatus } from '../network/network-snapshot.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
 
-export interface NodeStatusDeps {
+export interface NodeStatusReporterDeps {
   clock: Clock;
   identity: { name: string; peerId: string };
   version: string;
@@ -37,7 +42,7 @@ export interface NodeStatusDeps {
   };
   secondHolder?: { isAvailable(account?: string): boolean };
   /** Returns the network's state, or undefined on a standalone node. */
-  network: () => NetworkFacts | undefined;
+  network: () => NetworkSnapshot | undefined;
   /** Whether the node is shutting down for a temporary absence. */
   isGoingAway?: () => boolean;
   /** Returns the drain's status, or undefined if the node cannot drain yet. */
@@ -121,10 +126,10 @@ export interface NodeReport {
   /** Progress of replacing lost or possibly lost copies. Null on a standalone node. */
   repair: RepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
-  waitingElsewhere: WaitingElsewhere[];
+  waitingElsewhere: PendingRemoteChanges[];
 }
 
-export interface DatasetCopies {
+export interface DatasetReplicationInfo {
   id: string;
   hid: number;
   name: string;
@@ -140,12 +145,12 @@ export interface DatasetCopies {
 }
 
 const PEERS_MAX = 1000;
-export const DATASETS_MAX = 50;
+export const STATUS_DATASETS_MAX = 50;
 
-export class NodeStatus {
+export class NodeStatusReporter {
   private readonly startedAt: number;
 
-  constructor(private readonly deps: NodeStatusDeps) {
+  constructor(private readonly deps: NodeStatusReporterDeps) {
     this.startedAt = deps.clock.monotonic();
   }
 
@@ -177,7 +182,7 @@ export class NodeStatus {
               ...(network.guests ? { guests: network.guests } : {}),
               ...versionsOf(version, network),
             },
-      peers: network === undefined ? [] : peerReports(network, admin),
+      peers: network === undefined ? [] : buildPeerReports(network, admin),
       jobs: { ...jobs.counts(), ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }) },
       copies: {
         wanted: copies.copies,
@@ -205,7 +210,7 @@ export class NodeStatus {
   }
 
   /** Returns a dataset's replication state, or undefined if the account has no such dataset. */
-  async dataset(view: AccountView, id: string): Promise<DatasetCopies | undefined> {
+  async dataset(view: AccountView, id: string): Promise<DatasetReplicationInfo | undefined> {
     const dataset = view.get('dataset', id);
     return dataset && this.copiesOf(view, dataset);
   }
@@ -214,26 +219,26 @@ export class NodeStatus {
   async datasets(
     view: AccountView,
     history?: string,
-  ): Promise<{ history: string | null; name: string | null; items: DatasetCopies[] }> {
+  ): Promise<{ history: string | null; name: string | null; items: DatasetReplicationInfo[] }> {
     const id = history ?? view.get('account', view.account)?.currentHistory ?? undefined;
     const record = id === undefined ? undefined : view.get('history', id);
     if (id === undefined || record === undefined) return { history: null, name: null, items: [] };
-    const { activity = NO_ACTIVITY } = this.deps;
-    await catchUp([{ view, record }], activity);
-    const wanted: ContentsQuery = { types: ['dataset'], deleted: false, order: 'hid-dsc', limit: DATASETS_MAX };
+    const { activity = NO_JOB_ACTIVITY } = this.deps;
+    await refreshHistoryIndexes([{ view, record }], activity);
+    const wanted: ContentsQuery = { types: ['dataset'], deleted: false, order: 'hid-dsc', limit: STATUS_DATASETS_MAX };
     const found = listItems(view, [id], wanted, activity).items;
     const latest = found.flatMap((item) => (item.kind === 'dataset' ? item.record : []));
     const items = await Promise.all(latest.map((dataset) => this.copiesOf(view, dataset)));
     return { history: id, name: record.name, items };
   }
 
-  private async copiesOf(view: AccountView, dataset: DatasetRecord): Promise<DatasetCopies> {
+  private async copiesOf(view: AccountView, dataset: DatasetRecord): Promise<DatasetReplicationInfo> {
     const { state, holders, copies } = await this.deps.replication.durability(view, dataset);
-    const content = contentOf(view, dataset);
+    const content = getDatasetContent(view, dataset);
     const { files = [], linked } = content ?? {};
     return {
       id: dataset.id,
-      hid: hidOf(dataset),
+      hid: getHistoryItemNumber(dataset),
       name: dataset.name,
       extension: content?.extension ?? dataset.extension,
       bytes: files.reduce((sum, { size }) => sum + size, linked?.size ?? 0),
@@ -246,8 +251,8 @@ export class NodeStatus {
 }
 
 /** Combines each holder with its status from the coordinator. Lists the repository first, then nodes by name. */
-export function peerReports(
-  { holders, statuses, livenessOf }: Pick<NetworkFacts, 'holders' | 'statuses' | 'livenessOf'>,
+export function buildPeerReports(
+  { holders, statuses, livenessOf }: Pick<NetworkSnapshot, 'holders' | 'statuses' | 'livenessOf'>,
   admin: boolean,
 ): PeerReport[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
@@ -278,7 +283,7 @@ export function peerReports(
     });
 }
 
-function versionsOf(own: string, { coordinatorVersion }: NetworkFacts) {
+function versionsOf(own: string, { coordinatorVersion }: NetworkSnapshot) {
   if (coordinatorVersion === undefined) return {};
   return { coordinatorVersion, isBehind: compareVersions(own, coordinatorVersion) < 0 };
 }

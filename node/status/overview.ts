@@ -2,15 +2,15 @@
  * The administrator's summary on the /node page and in `status --watch`. It is polled every few seconds, so it loads no
  * accounts or file lists.
  */
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import type { JobChange } from '../jobs/dispatch/tracker.js';
-import { stateOf, type TrackedJob } from '../jobs/tracked.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import type { JobStateChange } from '../jobs/dispatch/tracker.js';
+import { phaseToJobState, type TrackedJob } from '../jobs/tracked.js';
 import type { NodeOptions } from '../options.js';
-import { type Concern, concernsOf, type HealthFacts, healthText } from './health.js';
+import { findNodeHealthIssues, formatHealthSummary, type NodeHealthInputs, type NodeHealthIssue } from './health.js';
 import type { NodeReport } from './node-status.js';
 
 /** The options that administrators can change on the /node page. */
-export const SWITCHES = [
+export const WEB_EDITABLE_OPTIONS = [
   'replication.paused',
   'replication.maxBytesPerSecond',
   'replication.hours',
@@ -18,17 +18,17 @@ export const SWITCHES = [
   'jobs.slots',
 ] as const;
 
-export interface OverviewDeps {
+export interface AdminOverviewDeps {
   report: () => NodeReport;
-  jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobChange) => void): unknown };
+  jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobStateChange) => void): unknown };
   /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
   onlyHere: () => string;
-  facts: () => Omit<HealthFacts, 'minFreeBytes' | 'hasHours'>;
-  options: Pick<NodeOptions, (typeof SWITCHES)[number] | 'storage.minFreeBytes'>;
+  facts: () => Omit<NodeHealthInputs, 'minFreeBytes' | 'hasHours'>;
+  options: Pick<NodeOptions, (typeof WEB_EDITABLE_OPTIONS)[number] | 'storage.minFreeBytes'>;
 }
 
-export interface OverviewReport {
-  health: { say: string; concerns: Concern[] };
+export interface AdminOverviewReport {
+  health: { say: string; concerns: NodeHealthIssue[] };
   /** Whether the machine can be switched off (`may`), with an explanation (`say`). */
   stop: { may: boolean; say: string };
   /** Job counts by state. `ok` and `error` are totals since the node started. */
@@ -37,39 +37,39 @@ export interface OverviewReport {
   switches: Record<string, unknown>;
 }
 
-export class Overview {
+export class AdminOverview {
   private readonly ended = { ok: 0, error: 0 };
 
-  constructor(private readonly deps: OverviewDeps) {
+  constructor(private readonly deps: AdminOverviewDeps) {
     deps.jobs.onChange(({ state }) => {
       if (state === 'ok' || state === 'error') this.ended[state] += 1;
     });
   }
 
-  report(): OverviewReport {
+  report(): AdminOverviewReport {
     const { options } = this.deps;
     const report = this.deps.report();
-    const concerns = concernsOf(report, {
+    const concerns = findNodeHealthIssues(report, {
       minFreeBytes: options['storage.minFreeBytes'],
       hasHours: options['replication.hours'] !== null,
       ...this.deps.facts(),
     });
     const jobs = { waiting: 0, paused: 0, queued: 0, running: 0, ...this.ended };
     for (const { phase, lender } of this.deps.jobs.all()) {
-      const state = stateOf(phase, lender);
+      const state = phaseToJobState(phase, lender);
       jobs[state === 'new' ? 'waiting' : state] += 1;
     }
     const { may, say } = this.stop(report.network === null);
-    const running = ` Still running: ${counted(jobs.running, 'job')}. Jobs on this machine would be restarted.`;
+    const running = ` Still running: ${pluralise(jobs.running, 'job')}. Jobs on this machine would be restarted.`;
     return {
-      health: { say: healthText(concerns), concerns },
+      health: { say: formatHealthSummary(concerns), concerns },
       stop: { may, say: jobs.running === 0 ? say : say + running },
       jobs,
-      switches: Object.fromEntries(SWITCHES.map((name) => [name, options[name]])),
+      switches: Object.fromEntries(WEB_EDITABLE_OPTIONS.map((name) => [name, options[name]])),
     };
   }
 
-  private stop(isAlone: boolean): OverviewReport['stop'] {
+  private stop(isAlone: boolean): AdminOverviewReport['stop'] {
     if (isAlone) return { may: true, say: 'Yes. The node keeps its data and resumes at the next start.' };
     const left = this.deps.onlyHere();
     if (left === '') return { may: true, say: 'Yes. All user data on this node has a copy elsewhere.' };

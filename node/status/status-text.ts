@@ -1,18 +1,18 @@
 /** Formats the node's status report as text for `galaxy-node status`. */
 
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
-import { deletionText } from '../../protocol/deletion/deletion-text.js';
-import { printable } from '../../protocol/runtime/errors.js';
-import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
-import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/text/amounts.js';
-import type { RepairStatus } from '../network/network-facts.js';
+import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
+import type { RepairStatus } from '../network/network-snapshot.js';
 import type { NodeReport } from './node-status.js';
-import { behindText } from './version-text.js';
+import { formatVersionMismatch } from './version-text.js';
 
 /** Maximum number of peers listed by name. */
 const NAMED_MAX = 5;
 
-export function statusText(report: NodeReport, problems: readonly { file: string; message: string }[]): string[] {
+export function formatNodeStatus(report: NodeReport, problems: readonly { file: string; message: string }[]): string[] {
   const { node, network, peers, jobs, copies, drain } = report;
   const doing = node.state === 'away' ? 'stopping temporarily' : node.state;
   const lines = [`${node.name} (version ${node.version}) is ${doing} at ${node.url}`];
@@ -24,7 +24,7 @@ export function statusText(report: NodeReport, problems: readonly { file: string
       ? 'registered with the coordinator'
       : 'the coordinator is unreachable, but this node keeps serving';
     lines.push(
-      `Network "${network.name}" (${network.url}): ${registration}; ${connected} of ${counted(peers.length, 'peer')} connected`,
+      `Network "${network.name}" (${network.url}): ${registration}; ${connected} of ${pluralise(peers.length, 'peer')} connected`,
     );
     const gone = peers
       .filter((peer) => peer.liveness === 'dead' && peer.awayUntil === undefined)
@@ -34,23 +34,25 @@ export function statusText(report: NodeReport, problems: readonly { file: string
       lines.push(`Down, according to ${by}: ${formatNames(gone)}`);
     }
     for (const { name, awayUntil } of peers) {
-      if (awayUntil !== undefined) lines.push(`${name} is temporarily away, expected back by ${inDate(awayUntil)}`);
+      if (awayUntil !== undefined)
+        lines.push(`${name} is temporarily away, expected back by ${formatUtcDateTime(awayUntil)}`);
     }
-    if (network.guests) lines.push(`Temporary home for ${counted(network.guests, 'account')} whose home node is down`);
+    if (network.guests)
+      lines.push(`Temporary home for ${pluralise(network.guests, 'account')} whose home node is down`);
     if (network.problem) lines.push(`Refused by the coordinator: ${network.problem}`);
     if (network.reachable?.ok === false) {
       const { reason } = network.reachable;
       lines.push(
-        `The coordinator proxies this node's users, because the public URL failed its check: ${printable(reason)}. ${publicUrlMend(reason)}`,
+        `The coordinator proxies this node's users, because the public URL failed its check: ${sanitiseForDisplay(reason)}. ${getPublicUrlHint(reason)}`,
       );
     }
-    lines.push(...behindText(node.version, network.coordinatorVersion));
+    lines.push(...formatVersionMismatch(node.version, network.coordinatorVersion));
     const { safe, atRisk } = copies;
     lines.push(
-      `Safe (${counted(copies.wanted, 'other holder')}): ${counted(safe.objects, 'file')}, ${inBytes(safe.bytes)}`,
+      `Safe (${pluralise(copies.wanted, 'other holder')}): ${pluralise(safe.objects, 'file')}, ${formatBytes(safe.bytes)}`,
       atRisk.objects === 0 && copies.logEntriesAtRisk === 0
         ? 'At risk: nothing'
-        : `At risk: ${counted(atRisk.objects, 'file')}, ${inBytes(atRisk.bytes)}, the oldest for ${inTime(atRisk.oldestAgeMs)}; ${counted(copies.logEntriesAtRisk, 'change')}`,
+        : `At risk: ${pluralise(atRisk.objects, 'file')}, ${formatBytes(atRisk.bytes)}, the oldest for ${formatDuration(atRisk.oldestAgeMs)}; ${pluralise(copies.logEntriesAtRisk, 'change')}`,
     );
     if (report.repair) lines.push(...repairText(report.repair), ...comparisonText(report.repair));
     if (copies.paused) lines.push('Replication is paused (replication.paused).');
@@ -58,16 +60,16 @@ export function statusText(report: NodeReport, problems: readonly { file: string
       lines.push('No other holder responds: new changes are on this node only.');
   }
   lines.push(
-    `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${counted(jobs.slots, 'slot')}`,
+    `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${pluralise(jobs.slots, 'slot')}`,
     ...(jobs.bounds === undefined
       ? []
       : [`Job resource limits: ${jobs.bounds === 'none' ? 'walltime only' : jobs.bounds}`]),
   );
   lines.push(
-    `Disk: ${counted(report.disk.objects, 'file')}, ${inBytes(report.disk.bytes)}; ${inBytes(report.disk.freeBytes)} free`,
+    `Disk: ${pluralise(report.disk.objects, 'file')}, ${formatBytes(report.disk.bytes)}; ${formatBytes(report.disk.freeBytes)} free`,
   );
   if (report.scrub) lines.push(...scrubText(report.scrub));
-  if (report.deletion !== null) lines.push(...deletionText(report.deletion));
+  if (report.deletion !== null) lines.push(...formatDeletionStatus(report.deletion));
   if (drain !== null) lines.push(...drain.text);
   for (const { file, message } of problems.slice(0, 20)) lines.push(`Tool not loaded: ${file}: ${message}`);
   return lines;
@@ -79,32 +81,36 @@ function repairText({ awaited, due, missing }: RepairStatus): string[] {
   if (awaited.objects > 0 && expected.length > 0) {
     const inMs = Math.min(...expected.map(({ repairInMs }) => repairInMs));
     const names = formatNames(expected.map(({ name }) => name));
-    lines.push(`Repair: starts in ${inTime(inMs)} for ${files(awaited)}; waiting until then for ${names} to return`);
+    lines.push(
+      `Repair: starts in ${formatDuration(inMs)} for ${files(awaited)}; waiting until then for ${names} to return`,
+    );
   }
   return lines.length > 0 ? lines : ['Repair: nothing to do'];
 }
 
 function comparisonText({ comparedAgoMs }: RepairStatus): string[] {
   if (comparedAgoMs === undefined) return [];
-  return [`Last check of a holder's copies: ${comparedAgoMs === null ? 'none yet' : `${inTime(comparedAgoMs)} ago`}`];
+  return [
+    `Last check of a holder's copies: ${comparedAgoMs === null ? 'none yet' : `${formatDuration(comparedAgoMs)} ago`}`,
+  ];
 }
 
 function scrubText({ damaged, unreadable, healed, checkedAgoMs }: ScrubStatus): string[] {
   const lines = [
     checkedAgoMs === null
       ? 'Scrub: the first pass is in progress'
-      : `Scrub: the last pass finished ${inTime(checkedAgoMs)} ago`,
+      : `Scrub: the last pass finished ${formatDuration(checkedAgoMs)} ago`,
   ];
   if (damaged.objects > 0)
     lines.push(`Damaged on this disk: ${files(damaged)}; will be repaired when another holder has a copy`);
   if (unreadable > 0)
-    lines.push(`Unreadable on this disk: ${counted(unreadable, 'file')}; reading will be retried, see the log`);
-  if (healed > 0) lines.push(`Repaired since the node started: ${counted(healed, 'file')}`);
+    lines.push(`Unreadable on this disk: ${pluralise(unreadable, 'file')}; reading will be retried, see the log`);
+  if (healed > 0) lines.push(`Repaired since the node started: ${pluralise(healed, 'file')}`);
   return lines;
 }
 
 function files({ objects, bytes }: { objects: number; bytes: number }): string {
-  return `${counted(objects, 'file')}, ${inBytes(bytes)}`;
+  return `${pluralise(objects, 'file')}, ${formatBytes(bytes)}`;
 }
 
 function formatNames(names: readonly string[]): string {

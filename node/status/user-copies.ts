@@ -1,10 +1,10 @@
 /** Describes which node serves a user and where the user's data is stored, for the home page and dataset details. */
-import { type AccountView, contentOf, type DatasetRecord } from '../../protocol/account/records.js';
-import { counted } from '../../protocol/runtime/text/amounts.js';
-import { type Holders, holderOf } from '../network/replication/holders.js';
-import type { Replication } from '../network/replication/replication.js';
-import type { SecondHolder } from '../network/replication/second-holder.js';
-import type { NodeStatus } from './node-status.js';
+import { type AccountView, type DatasetRecord, getDatasetContent } from '../../protocol/account/records.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { findHolder, type HolderList } from '../network/replication/holders.js';
+import type { DurabilityTracker } from '../network/replication/replication.js';
+import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
+import type { NodeStatusReporter } from './node-status.js';
 
 /**
  * Maximum number of datasets that the home page counts. For larger accounts it covers only the current history's
@@ -13,7 +13,7 @@ import type { NodeStatus } from './node-status.js';
 const DATASETS_MAX = 500;
 const LIST = new Intl.ListFormat('en-GB');
 
-export interface UserCopiesDeps {
+export interface DataLocationDescriberDeps {
   identity: { name: string };
   /** Returns the network's name, or undefined on a standalone node. */
   networkName: () => string | undefined;
@@ -21,14 +21,14 @@ export interface UserCopiesDeps {
   isLocalOnly: (account: string) => boolean;
   isPaused: () => boolean;
   blobs: { has(blob: string): boolean };
-  holders: Holders;
-  replication: Pick<Replication, 'durability'>;
-  secondHolder: Pick<SecondHolder, 'isAvailable'>;
-  status: Pick<NodeStatus, 'datasets' | 'report'>;
+  holders: HolderList;
+  replication: Pick<DurabilityTracker, 'durability'>;
+  secondHolder: Pick<WriteConfirmationWaiter, 'isAvailable'>;
+  status: Pick<NodeStatusReporter, 'datasets' | 'report'>;
 }
 
-export class UserCopies {
-  constructor(private readonly deps: UserCopiesDeps) {}
+export class DataLocationDescriber {
+  constructor(private readonly deps: DataLocationDescriberDeps) {}
 
   /** Returns the home page's paragraphs as plain text. `view` is undefined for a caller without an account. */
   async welcome(view: AccountView | undefined): Promise<string[]> {
@@ -74,7 +74,7 @@ export class UserCopies {
         ? 'No copy of this dataset is confirmed at the moment.'
         : `This dataset has ${copiesText(places.length)}, at ${LIST.format(places)}.`;
     if (isSafe) return `${place} ${count} It is safe if this node is lost.`;
-    const risk = `It counts as at risk until it is stored, with its latest changes, in ${counted(wanted, 'other place')}.`;
+    const risk = `It counts as at risk until it is stored, with its latest changes, in ${pluralise(wanted, 'other place')}.`;
     return [place, count, risk, ...this.limits(view.account)].join(' ');
   }
 
@@ -89,7 +89,8 @@ export class UserCopies {
     const counts = found.map(({ places }) => places.length);
     const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
     const atRisk = found.filter(({ isSafe }) => !isSafe).length;
-    const state = atRisk === 0 ? 'All of it was safe.' : `At risk: ${atRisk} of ${counted(stored.length, 'dataset')}.`;
+    const state =
+      atRisk === 0 ? 'All of it was safe.' : `At risk: ${atRisk} of ${pluralise(stored.length, 'dataset')}.`;
     return `When this page was opened, ${subject} had ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
   }
 
@@ -107,10 +108,10 @@ export class UserCopies {
   private async copiesOf(view: AccountView, dataset: DatasetRecord) {
     const { identity, blobs, replication } = this.deps;
     const { state, holders, copies } = await replication.durability(view, dataset);
-    const { files = [], linked } = contentOf(view, dataset) ?? {};
+    const { files = [], linked } = getDatasetContent(view, dataset) ?? {};
     const own = files.every(({ blob }) => blobs.has(blob)) ? [linked?.nodeName ?? identity.name] : [];
     const others = holders.filter(({ peer }) => {
-      const holder = holderOf(this.deps.holders, peer);
+      const holder = findHolder(this.deps.holders, peer);
       return holder?.serving && (holder.absence === undefined || holder.absence === 'away');
     });
     return { places: [...own, ...others.map(({ name }) => name).sort()], isSafe: state === 'safe', wanted: copies };
@@ -125,7 +126,7 @@ function allDatasets(view: AccountView): DatasetRecord[] | undefined {
 }
 
 function hasFiles(view: AccountView, dataset: DatasetRecord): boolean {
-  const content = dataset.purged ? undefined : contentOf(view, dataset);
+  const content = dataset.purged ? undefined : getDatasetContent(view, dataset);
   return content !== undefined && (content.files.length > 0 || content.linked !== undefined);
 }
 

@@ -1,27 +1,27 @@
-/** Checks the tools and reference data of this node against the requirements (`Need`) of jobs and workflows. */
+/** Checks the tools and reference data of this node against the requirements (`RunRequirement`) of jobs and workflows. */
 import {
-  acceptorOf,
-  BUNDLED_CODE,
-  bareDigest,
-  describeNeed,
-  LOCAL_DIGEST,
-  type Need,
-  needKey,
+  BUNDLED_TOOL_DIGEST,
+  describeRunRequirement,
+  getAcceptingNodeTag,
+  getDigestWithoutNode,
+  getRunRequirementKey,
+  LOCAL_DIGEST_PREFIX,
+  type RunRequirement,
 } from '../../protocol/account/needs.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { Slices } from '../../protocol/runtime/slices.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { DataTable, DataTables } from './data-tables/data-tables.js';
-import { linesByKey } from './data-tables/line-files.js';
+import { groupRowsByKey } from './data-tables/line-files.js';
 import type { ReferenceData, ReferenceState } from './data-tables/reference-data.js';
-import { formerVersions } from './parameters/former.js';
+import { getLegacyToolVersions } from './parameters/former.js';
 import type { Tool, Toolbox } from './tool.js';
-import { codeDigest } from './tool-digest.js';
+import { toolCodeDigest } from './tool-digest.js';
 
-export interface CapabilitiesDeps {
+export interface ToolCapabilitiesDeps {
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
   tables: Pick<DataTables, 'table' | 'names'>;
   references: ReferenceData;
@@ -30,9 +30,9 @@ export interface CapabilitiesDeps {
 }
 
 /** A required tool or reference data that this node cannot provide. */
-export interface Lack {
-  need: Need;
-  /** Description of the unmet need, as returned by `Capabilities.lack`. */
+export interface UnmetNeed {
+  need: RunRequirement;
+  /** Description of the unmet need, as returned by `ToolCapabilities.lack`. */
   text: string;
   /** Looks up a user-defined tool, which the toolbox does not contain. */
   findTool?: (() => Tool | undefined) | undefined;
@@ -54,14 +54,14 @@ const UNMET_REASONS: Record<Exclude<ReferenceState, 'present'>, string> = {
   unreadable: 'whose files this node cannot read',
 };
 
-export class Capabilities implements Part {
+export class ToolCapabilities implements LifecycleService {
   readonly references: ReferenceData;
   private readonly listeners = new Listeners();
   /** Watched needs with their listeners. Thousands of jobs may wait for the same need, which is checked only once. */
-  private readonly watched = new Map<string, { lack: Lack; listeners: Listeners }>();
-  private readonly watchWakeup: Wakeup;
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly watched = new Map<string, { lack: UnmetNeed; listeners: Listeners }>();
+  private readonly watchWakeup: WakeupSignal;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly surveyed = new WeakSet<DataTable>();
   /** Caches each tool's code digest from `codeOf`, so that `list` reads no files. */
   private readonly codes = new WeakMap<Tool, string>();
@@ -70,11 +70,11 @@ export class Capabilities implements Part {
   /** The tools and data tables at the last poll. Compared by identity: a file change replaces the object. */
   private seen: (Tool | DataTable)[] = [];
 
-  constructor(private readonly deps: CapabilitiesDeps) {
+  constructor(private readonly deps: ToolCapabilitiesDeps) {
     this.references = deps.references;
-    this.background = new Background(deps);
-    this.wakeup = new Wakeup(deps.clock);
-    this.watchWakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks(deps);
+    this.wakeup = new WakeupSignal(deps.clock);
+    this.watchWakeup = new WakeupSignal(deps.clock);
     // Background hashing updates many data table rows, so listeners are notified once, when it finishes.
     deps.references.changes.add(() => {
       this.watchWakeup.wake();
@@ -104,27 +104,29 @@ export class Capabilities implements Part {
     await Promise.all([this.background.stop(), this.references.stop()]);
   }
 
-  has(need: Need): boolean {
+  has(need: RunRequirement): boolean {
     return this.lack(need) === undefined;
   }
 
   /** Describes an unmet need and its cause, as a phrase to follow "waits for". Undefined if the need is met. */
-  lack(need: Need, findTool?: Lack['findTool']): string | undefined {
+  lack(need: RunRequirement, findTool?: UnmetNeed['findTool']): string | undefined {
     if (need.kind === 'tool') {
       const { toolbox } = this.deps;
       const tool = findTool ? findTool() : toolbox.tool(need.id, need.version || undefined);
-      if (tool === undefined) return `${describeNeed(need)}, ${UNMET_REASONS.missing}`;
+      if (tool === undefined) return `${describeRunRequirement(need)}, ${UNMET_REASONS.missing}`;
       if (!this.hasCode(tool, need.digest)) {
-        return `${describeNeed(need)}, whose wrapper or scripts on this node differ from those at the time of submission`;
+        return `${describeRunRequirement(need)}, whose wrapper or scripts on this node differ from those at the time of submission`;
       }
       const programs = toolbox.lacks?.(tool);
-      return programs && `${describeNeed(need)}, which cannot run on this node: ${programs.replace(/\.$/, '')}`;
+      return (
+        programs && `${describeRunRequirement(need)}, which cannot run on this node: ${programs.replace(/\.$/, '')}`
+      );
     }
     const state = this.references.stateOf(need);
-    if (state === 'different' && need.digest?.startsWith(LOCAL_DIGEST)) {
-      return `${describeNeed(need)}, whose content on this node is not known to match the content at the time of submission`;
+    if (state === 'different' && need.digest?.startsWith(LOCAL_DIGEST_PREFIX)) {
+      return `${describeRunRequirement(need)}, whose content on this node is not known to match the content at the time of submission`;
     }
-    return state === 'present' ? undefined : `${describeNeed(need)}, ${UNMET_REASONS[state]}`;
+    return state === 'present' ? undefined : `${describeRunRequirement(need)}, ${UNMET_REASONS[state]}`;
   }
 
   /**
@@ -133,7 +135,7 @@ export class Capabilities implements Part {
    */
   codeOf(tool: Tool): string | undefined {
     if (tool.confine !== undefined || tool.action === 'operation' || tool.action === 'internal') return undefined;
-    const code = `${tool.bundled ? BUNDLED_CODE : codeDigest(tool)}@${this.references.node}`;
+    const code = `${tool.bundled ? BUNDLED_TOOL_DIGEST : toolCodeDigest(tool)}@${this.references.node}`;
     const before = this.codes.get(tool);
     this.codes.set(tool, code);
     if (before !== undefined && before !== code) this.listeners.tell();
@@ -145,16 +147,16 @@ export class Capabilities implements Part {
    * the job, so that its administrator can fix a tool while jobs are queued.
    */
   hasCode(tool: Tool, digest: string | undefined): boolean {
-    if (digest === undefined || acceptorOf({ digest }) === this.references.node) return true;
-    return bareDigest({ digest }) === bareDigest({ digest: this.codeOf(tool) });
+    if (digest === undefined || getAcceptingNodeTag({ digest }) === this.references.node) return true;
+    return getDigestWithoutNode({ digest }) === getDigestWithoutNode({ digest: this.codeOf(tool) });
   }
 
   /**
    * Returns the updated digest of a need that this node recorded, after the tool was edited or the reference data was
    * hashed. Undefined if there is no update.
    */
-  newerDigest(need: Need): string | undefined {
-    if (acceptorOf(need) !== this.references.node) return undefined;
+  newerDigest(need: RunRequirement): string | undefined {
+    if (getAcceptingNodeTag(need) !== this.references.node) return undefined;
     if (need.kind === 'reference') return this.references.contentFor(need);
     const tool = this.deps.toolbox.tool(need.id, need.version);
     const code = tool && this.codeOf(tool);
@@ -163,7 +165,7 @@ export class Capabilities implements Part {
 
   /** Computes the code digests of newly loaded tools, so that `list` can include them. */
   async identifyTools(signal: AbortSignal): Promise<void> {
-    const slices = new Slices('hashing tool code');
+    const slices = new EventLoopYielder('hashing tool code');
     for (const tool of this.deps.toolbox.tools()) {
       if (slices.isDue()) await slices.pause();
       signal.throwIfAborted();
@@ -171,7 +173,7 @@ export class Capabilities implements Part {
     }
   }
 
-  firstLack(needs: readonly Need[], findTool?: Lack['findTool']): Lack | undefined {
+  firstLack(needs: readonly RunRequirement[], findTool?: UnmetNeed['findTool']): UnmetNeed | undefined {
     for (const need of needs) {
       const text = this.lack(need, findTool);
       if (text !== undefined) return { need, text, findTool };
@@ -182,8 +184,8 @@ export class Capabilities implements Part {
   /**
    * Calls the listener when the need is met or the cause of its being unmet changes. Returns an unsubscribe function.
    */
-  watch(lack: Lack, listener: () => void): () => void {
-    const key = needKey(lack.need) + lack.text;
+  watch(lack: UnmetNeed, listener: () => void): () => void {
+    const key = getRunRequirementKey(lack.need) + lack.text;
     const entry = this.watched.get(key) ?? { lack, listeners: new Listeners() };
     if (this.watched.size === 0) this.watchWakeup.wake();
     this.watched.set(key, entry);
@@ -198,17 +200,19 @@ export class Capabilities implements Part {
    * Lists the tools and reference data that this node can provide. Each data table row appears once without a digest
    * and once with each known digest.
    */
-  list(): Need[] {
+  list(): RunRequirement[] {
     const tools = this.runnableTools().flatMap((tool) =>
-      [tool.version, ...formerVersions(tool)].map(
-        (version): Need => ({ kind: 'tool', id: tool.id, version, digest: this.codes.get(tool) }),
+      [tool.version, ...getLegacyToolVersions(tool)].map(
+        (version): RunRequirement => ({ kind: 'tool', id: tool.id, version, digest: this.codes.get(tool) }),
       ),
     );
     const keys = this.tables().flatMap((table) =>
-      [...linesByKey(table).keys()].map((key) => ({ table: table.name, key })),
+      [...groupRowsByKey(table).keys()].map((key) => ({ table: table.name, key })),
     );
-    const references = [...keys, ...this.references.identified()].map((one): Need => ({ kind: 'reference', ...one }));
-    return [...new Map([...tools, ...references].map((need) => [needKey(need), need])).values()];
+    const references = [...keys, ...this.references.identified()].map(
+      (one): RunRequirement => ({ kind: 'reference', ...one }),
+    );
+    return [...new Map([...tools, ...references].map((need) => [getRunRequirementKey(need), need])).values()];
   }
 
   /** Calls the listener whenever the result of `list` may have changed. Returns an unsubscribe function. */
@@ -256,7 +260,7 @@ export class Capabilities implements Part {
 
   private async survey(table: DataTable, signal: AbortSignal): Promise<void> {
     this.surveyed.add(table);
-    for (const [key, lines] of linesByKey(table)) {
+    for (const [key, lines] of groupRowsByKey(table)) {
       signal.throwIfAborted();
       if (lines.flat().some((field) => field.startsWith(CVMFS_ROOT))) continue;
       this.surveyBytesLeft -= await this.references.survey({ table: table.name, key }, this.surveyBytesLeft);

@@ -5,10 +5,10 @@
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
-import { extensionOf, genomeBuildOf } from './dataset-facts.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from './dataset-attributes.js';
 import type { LoadedParameter } from './loaded.js';
 import { isObject } from './parameters/data-reference.js';
-import { chosenInputs } from './parameters/state-map.js';
+import { getActiveCaseInputs } from './parameters/state-map.js';
 import type {
   Conversion,
   Converter,
@@ -79,7 +79,10 @@ export type FindConverter = (formats: readonly string[], extension: string) => C
 export const NO_CONVERTERS: FindConverter = () => undefined;
 
 /** Creates a converter lookup that only considers the converter tools installed on this node. */
-export function converters(datatypes: DatatypeLookup, isInstalled: (tool: string) => boolean): FindConverter {
+export function createConverterFinder(
+  datatypes: DatatypeLookup,
+  isInstalled: (tool: string) => boolean,
+): FindConverter {
   const oneStep = (formats: readonly string[], extension: string): Converter | undefined => {
     for (const { to, tool, only } of listCandidates(datatypes, extension)) {
       const wanted = only ? formats.filter((format) => only(format.toLowerCase(), to)) : formats;
@@ -103,7 +106,7 @@ export function converters(datatypes: DatatypeLookup, isInstalled: (tool: string
 type Candidate = Converter & { only?: ((format: string, to: string) => boolean) | undefined };
 
 /** Lists the single-step conversions of a datatype, which Galaxy's client offers for whole collections. */
-export function convertersOf(
+export function listConverters(
   datatypes: DatatypeLookup,
   isInstalled: (tool: string) => boolean,
   extension: string,
@@ -156,7 +159,7 @@ const COMPRESSED_EXTENSION = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zi
  * Creates a check that returns the reason to reject an unconvertible input. Only compressed datasets are rejected,
  * because many tools would exit successfully with garbage output. Other datasets pass unchanged, as in Galaxy.
  */
-export function hopelessFor(
+export function createUnconvertibleCheck(
   datatypes: DatatypeLookup,
 ): (formats: readonly string[], extension: string) => string | undefined {
   return (formats, extension) => {
@@ -169,7 +172,7 @@ export function hopelessFor(
 }
 
 /** Lists the conversions that a job needs, based on the currently known datatypes of its inputs. */
-export function conversionsOf(
+export function findRequiredConversions(
   parameters: readonly LoadedParameter[],
   job: ExpandedJob,
   context: ToolContext,
@@ -179,10 +182,10 @@ export function conversionsOf(
   const found: Conversion[] = [];
   for (const [path, { formats = ['data'] }] of dataParameters(parameters, job.state, '')) {
     const known = new Map<string, Converter | undefined>();
-    for (const source of datasetsAt(job.inputs[path] ?? [], context)) {
+    for (const source of resolveInputDatasets(job.inputs[path] ?? [], context)) {
       // A dataset in the `empty` state needs no conversion.
       if (source.content?.state === 'empty') continue;
-      const extension = extensionOf(source);
+      const extension = getEffectiveExtension(source);
       if (!known.has(extension)) known.set(extension, find(formats, extension));
       const converter = known.get(extension);
       const hopeless = converter ? undefined : checkUnconvertible(formats, extension);
@@ -193,7 +196,7 @@ export function conversionsOf(
   return found;
 }
 
-export function datasetsAt(references: ExpandedJob['inputs'][string], context: ToolContext): ToolDataset[] {
+export function resolveInputDatasets(references: ExpandedJob['inputs'][string], context: ToolContext): ToolDataset[] {
   return references.flatMap(({ kind, id }) => {
     if (kind === 'collection') return context.collection(id)?.elements.map(({ dataset }) => dataset) ?? [];
     return context.dataset(id) ?? [];
@@ -212,7 +215,8 @@ function* dataParameters(
     const inner = isObject(current) ? current : {};
     if (type === 'data' || type === 'hidden_data' || type === 'data_collection') yield [prefix + name, parameter];
     else if (type === 'section') yield* dataParameters(inputs, inner, `${prefix}${name}|`);
-    else if (type === 'conditional') yield* dataParameters(chosenInputs(parameter, inner), inner, `${prefix}${name}|`);
+    else if (type === 'conditional')
+      yield* dataParameters(getActiveCaseInputs(parameter, inner), inner, `${prefix}${name}|`);
     else if (type === 'repeat' && Array.isArray(current)) {
       for (const [index, instance] of current.entries()) {
         if (isObject(instance)) yield* dataParameters(inputs, instance, `${prefix}${name}_${index}|`);
@@ -222,9 +226,9 @@ function* dataParameters(
 }
 
 /** Returns a placeholder for the result of a conversion, so that outputs can be planned before the converter runs. */
-export function foreseen({ source, to }: Conversion): ToolDataset {
+export function predictConvertedDataset({ source, to }: Conversion): ToolDataset {
   const { record, hid } = source;
-  const genomeBuild = genomeBuildOf(source);
+  const genomeBuild = getEffectiveGenomeBuild(source);
   return { hid, content: undefined, record: { ...record, extension: to, metadata: {}, genomeBuild } };
 }
 
@@ -232,7 +236,7 @@ export function foreseen({ source, to }: Conversion): ToolDataset {
  * Returns the job with its inputs replaced by their converted datasets, and a context that resolves them. Inputs are
  * replaced per parameter: one may read the original dataset and another the converted one.
  */
-export function withConversions(
+export function substituteConvertedInputs(
   job: ExpandedJob,
   context: ToolContext,
   conversions: readonly Conversion[],

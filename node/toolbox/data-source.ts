@@ -5,13 +5,13 @@
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { LoadedParameter, LoadedTool } from './loaded.js';
 import { noSanitize } from './parameters/sanitizer.js';
-import type { DataSource, SiteWord } from './tool.js';
+import type { DataSource, DataSourceTranslation } from './tool.js';
 
 /** The parameters that a data source site sends back, by name. */
-export type SiteAnswer = Readonly<Record<string, string>>;
+export type DataSourceResponse = Readonly<Record<string, string>>;
 
 /** Builds the URL that sends the user to the data source. `toAbsoluteUrl` resolves a path on this node. */
-export function siteAddress(source: DataSource, toAbsoluteUrl: (path: string) => string): string {
+export function buildDataSourceUrl(source: DataSource, toAbsoluteUrl: (path: string) => string): string {
   const url = new URL(source.url);
   for (const { name, value, isAddress } of source.parameters) {
     url.searchParams.set(name, isAddress ? toAbsoluteUrl(value) : value);
@@ -20,13 +20,16 @@ export function siteAddress(source: DataSource, toAbsoluteUrl: (path: string) =>
 }
 
 /** Returns the data source's response parameters plus their translations into Galaxy's names and values. */
-export function inOwnWords(source: DataSource, response: SiteAnswer): SiteAnswer {
+export function translateDataSourceResponse(source: DataSource, response: DataSourceResponse): DataSourceResponse {
   const translated = new Map(Object.entries(response));
   for (const translation of source.words) translated.set(translation.name, translateParameter(translation, response));
   return Object.fromEntries(translated);
 }
 
-function translateParameter({ from, missing, values, appended }: SiteWord, response: SiteAnswer): string {
+function translateParameter(
+  { from, missing, values, appended }: DataSourceTranslation,
+  response: DataSourceResponse,
+): string {
   const given = getParameter(response, from, missing);
   let text = values.find(([theirs]) => theirs === given)?.[1] ?? given;
   for (const [name, otherwise] of appended?.values ?? []) {
@@ -36,18 +39,25 @@ function translateParameter({ from, missing, values, appended }: SiteWord, respo
   return text;
 }
 
-function getParameter(response: SiteAnswer, name: string, otherwise: string): string {
+function getParameter(response: DataSourceResponse, name: string, otherwise: string): string {
   return Object.hasOwn(response, name) ? (response[name] ?? otherwise) : otherwise;
 }
 
 /** Returns the tool with one hidden input per response parameter, so that output labels can refer to them. */
-export function withWords(tool: LoadedTool, response: JsonObject): LoadedTool {
+export function addDataSourceInputs(tool: LoadedTool, response: JsonObject): LoadedTool {
   const inputs = Object.keys(response)
     .filter((name) => /^[a-zA-Z]\w*$/.test(name))
     .map(
       (name): LoadedParameter => ({
-        ...{ name, type: 'hidden', label: '', help: '', optional: true, attributes: {} },
-        ...{ spot: { file: tool.file, line: 1 }, validators: [], sanitize: noSanitize },
+        name,
+        type: 'hidden',
+        label: '',
+        help: '',
+        optional: true,
+        attributes: {},
+        spot: { file: tool.file, line: 1 },
+        validators: [],
+        sanitize: noSanitize,
       }),
     );
   // The tool body is loaded lazily through getters, which a spread does not copy.

@@ -1,12 +1,12 @@
 /** Serialises a tool in Galaxy's format for GET /api/tools/{id}. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { LoadedOutput, LoadedTool } from './loaded.js';
-import { type ModelDeps, ParameterModels } from './parameters/parameter-model.js';
-import { givenOf } from './parameters/parameters.js';
+import { ParameterModelBuilder, type ParameterModelDeps } from './parameters/parameter-model.js';
+import { indexSubmittedInputs } from './parameters/parameters.js';
 
 export function describeTool(
   tool: LoadedTool,
-  deps: Pick<ModelDeps, 'datatypes'>,
+  deps: Pick<ParameterModelDeps, 'datatypes'>,
   options: { ioDetails: boolean; linkDetails: boolean },
 ): JsonObject {
   const description: JsonObject = {
@@ -44,8 +44,8 @@ export function describeTool(
     description.target = tool.dataSource ? '_top' : 'galaxy_main';
   }
   if (options.ioDetails) {
-    const models = new ParameterModels({ datatypes: deps.datatypes });
-    description.inputs = models.group(tool.inputs, givenOf({}));
+    const models = new ParameterModelBuilder({ datatypes: deps.datatypes });
+    description.inputs = models.group(tool.inputs, indexSubmittedInputs({}));
     description.outputs = tool.outputs.map((output) => outputModel(output, deps));
   }
   return description;
@@ -62,7 +62,7 @@ function repositoryModel({ repository }: LoadedTool): JsonValue {
   return { name, owner, changeset_revision: revision, tool_shed: shed };
 }
 
-function outputModel(output: LoadedOutput, { datatypes }: Pick<ModelDeps, 'datatypes'>): JsonValue {
+function outputModel(output: LoadedOutput, { datatypes }: Pick<ParameterModelDeps, 'datatypes'>): JsonValue {
   if (output.kind === 'collection') return collectionModel(output);
   const type = datatypes.get(output.format);
   return {

@@ -13,7 +13,7 @@ export const toolErrors = defineErrors('toolbox', {
   expression: {
     kind: 'bad-request',
     say: 'The expression at {file}, line {line}, cannot be evaluated: {reason}.',
-    mend: 'Check the tool parameters. If they are correct, fix the tool definition (docs/TOOLS.md, user tools).',
+    mend: 'Check the tool parameters. If they are correct, fix the tool definition (docs/reference/wrappers.md, user tools).',
   },
   'expression-failed': { kind: 'bad-request', say: '{tool} failed: {reason}.', mend: 'Check the inputs of the job.' },
   'expressions-busy': {
@@ -129,17 +129,17 @@ export const toolErrors = defineErrors('toolbox', {
   programs: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {missing} is not installed.',
-    mend: 'Ask the administrator to install the software, or to set tools.environment or tools.container (docs/TOOLS.md).',
+    mend: 'Ask the administrator to install the software, or to set tools.environment or tools.container (docs/reference/wrappers.md).',
   },
   interactive: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {reason}.',
-    mend: 'Ask the administrator to set up interactive tools (docs/TOOLS.md, interactive tools).',
+    mend: 'Ask the administrator to set up interactive tools (docs/reference/wrappers.md, interactive tools).',
   },
   unconfined: {
     kind: 'bad-request',
     say: 'The tool {tool} must run in a sandbox, and none is available on this node.',
-    mend: 'Ask the administrator to install bubblewrap (the program bwrap), or to configure tools.container (docs/TOOLS.md).',
+    mend: 'Ask the administrator to install bubblewrap (the program bwrap), or to configure tools.container (docs/reference/wrappers.md).',
   },
   image: {
     kind: 'bad-request',
@@ -159,21 +159,22 @@ export const toolErrors = defineErrors('toolbox', {
 });
 
 /** A location in a wrapper or macro file. */
-export interface Spot {
+export interface WrapperLocation {
   file: string;
   line: number;
   column?: number;
 }
 
-export const unsupported = (what: string, { file, line }: Spot) => toolErrors('unsupported', { file, line, what });
-export const malformed = (reason: string, { file, line, column }: Spot) =>
+export const unsupportedFeatureError = (what: string, { file, line }: WrapperLocation) =>
+  toolErrors('unsupported', { file, line, what });
+export const invalidWrapperError = (reason: string, { file, line, column }: WrapperLocation) =>
   toolErrors('wrapper', { file, line, reason, ...(column === undefined ? {} : { column }) });
 
 /**
  * Runs `work` and rethrows a `TemplateError` as `toolbox/template`. If `loading` is set, an unsupported construct is
  * reported as `toolbox/unsupported` instead.
  */
-export function translated<T>(loading: boolean, work: () => T): T {
+export function translateTemplateErrors<T>(loading: boolean, work: () => T): T {
   try {
     return work();
   } catch (error) {

@@ -7,7 +7,7 @@ const BYTES_MAX = 2 ** 20;
 const PNG = Buffer.from([0x89, 0x50, 0x4e, 0x47, 0x0d, 0x0a, 0x1a, 0x0a]);
 
 /** Reads a tool's icon. Returns undefined unless the wrapper names a PNG file inside its own folder. */
-export async function toolIcon({ file, icon }: Pick<Tool, 'file' | 'icon'>): Promise<Buffer | undefined> {
+export async function readToolIcon({ file, icon }: Pick<Tool, 'file' | 'icon'>): Promise<Buffer | undefined> {
   if (!icon || icon.includes('\0')) return undefined;
   try {
     const folder = await realpath(dirname(file));

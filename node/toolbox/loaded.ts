@@ -4,23 +4,23 @@
  */
 
 import type { CompiledExpression, Template } from './cheetah/template.js';
-import type { Spot } from './errors.js';
+import type { WrapperLocation } from './errors.js';
 import type { OutputAction } from './outputs/output-actions.js';
 import type { ValidateDataset } from './parameters/dataset-validator.js';
 import type { DynamicOptions } from './parameters/options-xml.js';
 import type { Sanitize } from './parameters/sanitizer.js';
-import type { Validate } from './parameters/validator.js';
+import type { ValueValidator } from './parameters/validator.js';
 import type { ValidatorModel } from './parameters/validator-model.js';
-import type { Note } from './problem.js';
+import type { WrapperWarning } from './problem.js';
 import type { DiscoverRule, FailureRule, Tool, ToolOutput, ToolParameter } from './tool.js';
-import type { Part } from './user-tool/expression.js';
+import type { TextOrExpression } from './user-tool/expression.js';
 import type { CodeHook } from './wrapper/code-xml.js';
 import type { ProfileRules } from './wrapper/profile.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
 export interface LoadedParameter extends ToolParameter {
-  spot: Spot;
-  validators: Validate[];
+  spot: WrapperLocation;
+  validators: ValueValidator[];
   /** The constraints of `validators` as plain data. */
   validatorModels?: ValidatorModel[];
   datasetValidators?: ValidateDataset[];
@@ -73,7 +73,7 @@ export type ConfigFile =
       filename: string | undefined;
       /** How datasets are represented in the JSON file. */
       dataStyle: 'none' | 'paths' | 'staging_path_and_source_path';
-      spot: Spot;
+      spot: WrapperLocation;
     };
 
 export interface EnvironmentVariable {
@@ -82,19 +82,19 @@ export interface EnvironmentVariable {
   strip: boolean;
 }
 
-export interface Creator {
+export interface ToolCreator {
   kind: 'person' | 'organization';
   /** The creator's schema.org properties: name, givenName, url, identifier, email, … */
   attributes: Record<string, string>;
 }
 
 /** The tool metadata that lists, search and the tool panel need. Available without parsing the wrapper again. */
-export interface ToolHead extends Omit<Tool, 'section' | 'inputs' | 'outputs' | 'source'> {
+export interface ToolMetadata extends Omit<Tool, 'section' | 'inputs' | 'outputs' | 'source'> {
   license: string | undefined;
-  creators: Creator[];
-  notes: Note[];
+  creators: ToolCreator[];
+  notes: WrapperWarning[];
   /** Location where the wrapper declares itself a data manager. Absent for other tools. */
-  managesData?: Spot;
+  managesData?: WrapperLocation;
 }
 
 /** The parts of a tool needed to show its form and run it. Parsed from the wrapper on first use. */
@@ -103,13 +103,13 @@ export interface ToolBody {
   outputs: LoadedOutput[];
   /** File in which the tool may describe its outputs, relative to the working folder. */
   providedMetadataFile: string;
-  command: { template: Template; interpreter: string | undefined; strict: boolean; spot: Spot } | undefined;
+  command: { template: Template; interpreter: string | undefined; strict: boolean; spot: WrapperLocation } | undefined;
   /**
    * The command of a GalaxyUserTool, used instead of `command`: text with JavaScript that is evaluated for each job.
    */
-  userCommand?: UserCommand | undefined;
+  userCommand?: UserToolCommand | undefined;
   /** The JavaScript of an expression tool, which has no `command`. */
-  expression?: { code: string; spot: Spot } | undefined;
+  expression?: { code: string; spot: WrapperLocation } | undefined;
   hooks?: CodeHook[] | undefined;
   configFiles: ConfigFile[];
   environment: EnvironmentVariable[];
@@ -117,7 +117,7 @@ export interface ToolBody {
   rules: ProfileRules;
   /** Whether HOME is a per-job folder or is shared by all jobs. */
   home: 'job' | 'shared';
-  versionCommand: { text: string; interpreter: string | undefined; spot: Spot } | undefined;
+  versionCommand: { text: string; interpreter: string | undefined; spot: WrapperLocation } | undefined;
   /** `<template>` macros: text that templates include by name. */
   templates: Record<string, string>;
   /** The source of all job templates with macros expanded. Used to determine which node data the templates can read. */
@@ -126,20 +126,20 @@ export interface ToolBody {
   tests: ToolTest[];
 }
 
-export interface LoadedTool extends ToolHead, ToolBody {
+export interface LoadedTool extends ToolMetadata, ToolBody {
   section: { id: string; name: string };
   source: string;
 }
 
 /** Casts a tool to `LoadedTool`, which is safe for any tool that came from a toolbox. */
-export function loaded(tool: Tool): LoadedTool {
+export function asLoadedTool(tool: Tool): LoadedTool {
   return tool as LoadedTool;
 }
 
 /** The parsed command and config files of a user-defined tool, before their expressions are evaluated. */
-export interface UserCommand {
-  parts: Part[];
-  configFiles: { name: string; filename: string | undefined; parts: Part[] }[];
+export interface UserToolCommand {
+  parts: TextOrExpression[];
+  configFiles: { name: string; filename: string | undefined; parts: TextOrExpression[] }[];
   /** JavaScript libraries available to all expressions, each with its source location. */
   libraries: { code: string; file: string; line: number }[];
 }

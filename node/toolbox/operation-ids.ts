@@ -2,7 +2,7 @@
  * Ids of the collection operation tools. They only rearrange datasets, so the node runs them in-process
  * (node/jobs/collection-ops).
  */
-export const OPERATION_IDS = [
+export const COLLECTION_OPERATION_IDS = [
   '__ZIP_COLLECTION__',
   '__UNZIP_COLLECTION__',
   '__EXTRACT_DATASET__',
@@ -27,8 +27,8 @@ export const OPERATION_IDS = [
   '__CONVERT_SAMPLE_SHEET__',
 ] as const;
 
-export type OperationId = (typeof OPERATION_IDS)[number];
+export type CollectionOperationId = (typeof COLLECTION_OPERATION_IDS)[number];
 
-export function isOperationId(id: string): id is OperationId {
-  return (OPERATION_IDS as readonly string[]).includes(id);
+export function isCollectionOperationId(id: string): id is CollectionOperationId {
+  return (COLLECTION_OPERATION_IDS as readonly string[]).includes(id);
 }

@@ -1,14 +1,14 @@
 /** Diagnostics for wrappers and configuration files: problems that prevent loading, and notes that do not. */
 import { basename } from 'node:path';
-import { describeError, isDomainError, printable, reasonText } from '../../protocol/runtime/errors.js';
+import { describeError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 
-export function problemOf(file: string, error: unknown): ToolProblem {
-  if (!isDomainError(error)) return { file, line: undefined, message: printable(reasonText(error)) };
+export function toToolProblem(file: string, error: unknown): ToolProblem {
+  if (!isDomainError(error)) return { file, line: undefined, message: sanitiseForDisplay(getErrorMessage(error)) };
   const { line, file: named } = error.data;
   const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
   if (typeof named !== 'string' || named === '' || named === file) return { file, ...place };
   // The wrapper is named too, because a macro file does not show which tools import it.
-  const message = `${place.message} The file is imported by ${printable(basename(file))}.`;
+  const message = `${place.message} The file is imported by ${sanitiseForDisplay(basename(file))}.`;
   return { file: named, wrapper: file, ...place, message };
 }
 
@@ -22,7 +22,7 @@ export interface ToolProblem {
 }
 
 /** A non-fatal diagnostic about a wrapper feature that has no effect on this node. */
-export interface Note {
+export interface WrapperWarning {
   file: string;
   line: number;
   message: string;

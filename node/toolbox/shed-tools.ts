@@ -3,13 +3,13 @@
  * owners can each provide `fastqc` alongside the bundled tool. No I/O.
  */
 
-import { malformed } from './errors.js';
+import { invalidWrapperError } from './errors.js';
 import type { LoadedTool } from './loaded.js';
-import type { InstalledRepository, SectionWish } from './shed/installed.js';
-import { keyOf, shedHost } from './shed/names.js';
+import type { InstalledRepository, RequestedPanelSection } from './shed/installed.js';
+import { getShedRepositoryKey, shedHost } from './shed/names.js';
 import type { Tool } from './tool.js';
-import { lineageOf, shortToolId, toolAddress } from './tool-address.js';
-import type { Section } from './wrapper/tool-folder.js';
+import { parseShedToolId, shortToolId, stripToolIdVersion } from './tool-address.js';
+import type { ToolboxSection } from './wrapper/tool-folder.js';
 
 /** Maximum length of a tool id in a job record. */
 const ID_CHARS_MAX = 255;
@@ -18,12 +18,12 @@ const ID_CHARS_MAX = 255;
  * Returns the full id and the repository details of a tool installed from a Tool Shed.
  * @throws `toolbox/wrapper`
  */
-export function fromRepository(tool: Tool, repository: InstalledRepository): Pick<Tool, 'id' | 'repository'> {
+export function getShedToolIdentity(tool: Tool, repository: InstalledRepository): Pick<Tool, 'id' | 'repository'> {
   const { shed, owner, name, revision } = repository;
-  const id = `${keyOf(repository)}/${tool.id}/${tool.version}`;
-  if (toolAddress(id) === undefined || id.length > ID_CHARS_MAX) {
+  const id = `${getShedRepositoryKey(repository)}/${tool.id}/${tool.version}`;
+  if (parseShedToolId(id) === undefined || id.length > ID_CHARS_MAX) {
     const reason = `its id and version must not contain a slash, and the full tool id must be at most ${ID_CHARS_MAX} characters`;
-    throw malformed(reason, { file: tool.file, line: 1 });
+    throw invalidWrapperError(reason, { file: tool.file, line: 1 });
   }
   return { id, repository: { shed: shedHost(shed), owner, name, revision } };
 }
@@ -33,13 +33,13 @@ export function fromRepository(tool: Tool, repository: InstalledRepository): Pic
  * a tool joins the section of a tool with the same short id. An entry in `known` takes precedence, so `sections.yml`
  * can move a tool.
  */
-export function shedSections(
-  requests: ReadonlyMap<string, SectionWish | undefined>,
-  known: readonly Section[],
-): Section[] {
+export function assignShedToolSections(
+  requests: ReadonlyMap<string, RequestedPanelSection | undefined>,
+  known: readonly ToolboxSection[],
+): ToolboxSection[] {
   const ofTool = new Map(known.flatMap((section) => section.tools.map((tool) => [tool, section])));
-  const all = new Map<string, Pick<Section, 'id' | 'name'>>(known.map((section) => [section.id, section]));
-  const resolveSection = ({ id, label }: SectionWish) => {
+  const all = new Map<string, Pick<ToolboxSection, 'id' | 'name'>>(known.map((section) => [section.id, section]));
+  const resolveSection = ({ id, label }: RequestedPanelSection) => {
     const name = label ?? id ?? '';
     const generatedId = id ?? name.toLowerCase().replace(/[^\p{L}\p{N}]+/gu, '_');
     const byName = [...all.values()].find((one) => one.name.toLowerCase() === name.toLowerCase());
@@ -47,7 +47,7 @@ export function shedSections(
     all.set(section.id, section);
     return section;
   };
-  const placed = new Map<string, Section>();
+  const placed = new Map<string, ToolboxSection>();
   for (const [lineage, request] of requests) {
     const section = request ? resolveSection(request) : ofTool.get(lineage.slice(lineage.lastIndexOf('/') + 1));
     if (section === undefined || ofTool.has(lineage)) continue;
@@ -59,7 +59,7 @@ export function shedSections(
 }
 
 /** Indexes Tool Shed tools by the id in their wrappers. Each repository's versions are listed newest first. */
-export function byShortId(versions: ReadonlyMap<string, LoadedTool[]>): Map<string, LoadedTool[]> {
+export function indexToolsByShortId(versions: ReadonlyMap<string, LoadedTool[]>): Map<string, LoadedTool[]> {
   const found = new Map<string, LoadedTool[]>();
   for (const list of versions.values()) {
     const [first] = list;
@@ -75,12 +75,12 @@ export function byShortId(versions: ReadonlyMap<string, LoadedTool[]>): Map<stri
  * repository in another Tool Shed, then a local wrapper; never a bundled tool or another owner's tool. A short id
  * matches a local wrapper, then a Tool Shed tool.
  */
-export function meantBy(
+export function findToolsMatchingId(
   id: string,
   catalogue: { versions: ReadonlyMap<string, LoadedTool[]>; ofSheds: ReadonlyMap<string, LoadedTool[]> },
 ): LoadedTool[] {
   const { versions, ofSheds } = catalogue;
-  const lineage = lineageOf(id);
+  const lineage = stripToolIdVersion(id);
   const own = versions.get(id) ?? versions.get(lineage) ?? [];
   const [, owner, name, short] = /^[^/]+\/repos\/([^/]+)\/([^/]+)\/([^/]+)$/.exec(lineage) ?? [];
   if (short === undefined) return [...own, ...(ofSheds.get(id) ?? [])];
@@ -89,6 +89,6 @@ export function meantBy(
 }
 
 /** Returns the versionless id that all versions of a tool share. */
-export function lineageKey({ id, repository }: Pick<Tool, 'id' | 'repository'>): string {
-  return repository === undefined ? id : lineageOf(id);
+export function getVersionlessToolId({ id, repository }: Pick<Tool, 'id' | 'repository'>): string {
+  return repository === undefined ? id : stripToolIdVersion(id);
 }

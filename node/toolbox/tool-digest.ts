@@ -35,7 +35,7 @@ export function toolDigest(tool: DigestedTool): string {
 /**
  * Like `toolDigest`, but excludes the release and modification times, so nodes with the same files get the same digest.
  */
-export function codeDigest(tool: DigestedTool): string {
+export function toolCodeDigest(tool: DigestedTool): string {
   return getDigests(tool).code;
 }
 
@@ -73,7 +73,7 @@ function getDigests(tool: DigestedTool): Digests {
 }
 
 /** The files that the digest covers, besides the wrapper. */
-export function digestedFiles(tool: DigestedTool): string[] {
+export function listToolDigestFiles(tool: DigestedTool): string[] {
   return getDigests(tool)
     .stamps.map(([path]) => path)
     .filter((path) => tryStat(path)?.isFile());

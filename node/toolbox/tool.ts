@@ -3,10 +3,10 @@
  * object in Galaxy's layout. Templates are rendered by our own interpreter (cheetah/), without `eval` or file access.
  */
 
-import type { Content, SampleSheet } from '../../protocol/account/entries.js';
+import type { DatasetContent, SampleSheet } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
-import type { Effort } from './cheetah/pattern.js';
+import type { StepBudget } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
 import type { ToolProblem } from './problem.js';
@@ -121,12 +121,12 @@ export interface DiscoverRule {
 export interface DataSource {
   url: string;
   /** Query parameters sent to the external site. */
-  parameters: SiteParameter[];
+  parameters: DataSourceParameter[];
   /** Translations of the parameters that the site sends back. */
-  words: SiteWord[];
+  words: DataSourceTranslation[];
 }
 
-export interface SiteParameter {
+export interface DataSourceParameter {
   name: string;
   value: string;
   /** Whether the value is a path on this node that must be sent as an absolute URL. */
@@ -137,7 +137,7 @@ export interface SiteParameter {
  * Translates a data source parameter into Galaxy's terms: for example the name `db` to `dbkey`, or the value `sequence`
  * to `fasta`.
  */
-export interface SiteWord {
+export interface DataSourceTranslation {
   name: string;
   from: string;
   missing: string;
@@ -207,7 +207,7 @@ export interface Tool {
 /** A dataset that a tool reads, as its template sees it. */
 export interface ToolDataset {
   record: DatasetRecord;
-  content: Content | undefined;
+  content: DatasetContent | undefined;
   hid: number;
 }
 
@@ -289,15 +289,15 @@ export interface MapOver {
   collectionType: string;
   /** For each job, its element identifiers from the outermost list inwards. */
   identifiers: string[][];
-  emptyLists?: EmptyList[];
+  emptyLists?: EmptyNestedList[];
   /** The mapped-over inputs. For linked inputs, `shape` is the output structure that the input alone would produce. */
   over: { path: string; id: string; shape?: { collectionType: string; identifiers: string[][] } }[];
 }
 
 /** Options for expanding a tool request into jobs. Used by workflows, which expand each job of a step separately. */
-export interface ExpandOptions {
+export interface JobExpansionOptions {
   /** The budget for patterns and expressions, shared by several calls. */
-  effort?: Effort;
+  effort?: StepBudget;
   /** Whether to return an invalid job along with its errors, with null for each invalid value. */
   keepsInvalid?: boolean;
   /** Whether the job is a workflow step, for which Galaxy skips the wrapper's `validate_input` hook. */
@@ -307,12 +307,12 @@ export interface ExpandOptions {
 /**
  * An empty nested list. It creates no job, but keeps its position in the outputs, ahead of the job at index `before`.
  */
-export interface EmptyList {
+export interface EmptyNestedList {
   identifiers: string[];
   before: number;
 }
 
-export interface Expansion {
+export interface ToolRequestExpansion {
   jobs: ExpandedJob[];
   mapOver?: MapOver;
   /** A prototype job, set when the mapped-over collections are empty and no real job is created. */
@@ -402,14 +402,14 @@ export type FailureRule =
     };
 
 /** A GalaxyUserTool that an administrator added for all users. It runs in a sandbox. */
-export interface AddedTool {
+export interface AdminAddedTool {
   uuid: string;
   hidden: boolean;
   representation: JsonObject;
 }
 
 /** Reads at most `bytes` from the start of a dataset, as text. */
-export type ReadStart = (dataset: ToolDataset, bytes: number) => Promise<string>;
+export type DatasetHeadReader = (dataset: ToolDataset, bytes: number) => Promise<string>;
 
 export interface Toolbox {
   tools(): Tool[];
@@ -433,7 +433,7 @@ export interface Toolbox {
    * Validates a request's inputs and expands them into jobs. Accepts Galaxy's legacy (`queries_0|input2`) and nested
    * formats, including batches and `{values: [...]}`.
    */
-  expand(tool: Tool, inputs: JsonObject, context: ToolContext, options?: ExpandOptions): Expansion;
+  expand(tool: Tool, inputs: JsonObject, context: ToolContext, options?: JobExpansionOptions): ToolRequestExpansion;
   outputPlan(tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan;
   /** Returns only the output datasets of `outputPlan`. */
   plan(tool: Tool, job: ExpandedJob, context: ToolContext): PlannedOutput[];
@@ -481,7 +481,7 @@ export interface Toolbox {
    * Computes the output values of an expression tool, by name.
    * @throws `toolbox/expression`, `toolbox/expression-failed`
    */
-  compute?(tool: Tool, job: ExpandedJob, context: ToolContext, readStart: ReadStart): Promise<JsonObject>;
+  compute?(tool: Tool, job: ExpandedJob, context: ToolContext, readStart: DatasetHeadReader): Promise<JsonObject>;
   /**
    * Fetches `<options from_url>` choices: all of them for a form, or only those in active conditional cases for a run.
    */
@@ -492,7 +492,7 @@ export interface Toolbox {
    */
   ofUser?(uuid: string, representation: JsonObject): Tool | undefined;
   /** Replaces the set of tools that administrators added through the API (user-tool/dynamic-tools.ts). */
-  place?(added: readonly AddedTool[]): void;
+  place?(added: readonly AdminAddedTool[]): void;
   /**
    * Checks the syntax of a user-defined tool's JavaScript expressions.
    * @throws `toolbox/expression`

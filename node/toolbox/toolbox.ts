@@ -11,39 +11,58 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
-import { conversionsOf, converters, convertersOf, foreseen, hopelessFor, withConversions } from './conversions.js';
-import { withWords } from './data-source.js';
+import {
+  createConverterFinder,
+  createUnconvertibleCheck,
+  findRequiredConversions,
+  listConverters,
+  predictConvertedDataset,
+  substituteConvertedInputs,
+} from './conversions.js';
+import { addDataSourceInputs } from './data-source.js';
 import { describeTool } from './describe.js';
 import { toolErrors } from './errors.js';
-import { toolIcon } from './icon.js';
+import { readToolIcon } from './icon.js';
 import type { LoadedTool } from './loaded.js';
 import { planOutputs } from './outputs/outputs.js';
-import { toolForm } from './parameters/form.js';
-import { currentState, isFormerVersion, parametersFor } from './parameters/former.js';
-import { parameterDefinitions } from './parameters/parameter-definitions.js';
-import { expand } from './parameters/parameters.js';
+import { buildToolForm } from './parameters/form.js';
+import { getInputsWithLegacyOptions, isLegacyToolVersion, migrateToolState } from './parameters/former.js';
+import { buildParameterDefinitions } from './parameters/parameter-definitions.js';
+import { expandToolRequest } from './parameters/parameters.js';
 import { RemoteChoices } from './parameters/remote-choices.js';
-import { requestEffort } from './parameters/scope.js';
-import { problemOf, type ToolProblem } from './problem.js';
-import { hookErrors } from './rendering/code-hooks.js';
+import { createRequestStepBudget } from './parameters/scope.js';
+import { type ToolProblem, toToolProblem } from './problem.js';
+import { runValidationHooks } from './rendering/code-hooks.js';
 import { prepareCommand } from './rendering/command.js';
-import { shownWithLack } from './requirements/requirement-shown.js';
+import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
 import type { RequirementResolver } from './requirements/requirements.js';
-import { type InstalledRepository, type SectionWish, ShedFolder } from './shed/installed.js';
-import { byShortId, fromRepository, lineageKey, meantBy, shedSections } from './shed-tools.js';
+import { type InstalledRepository, type RequestedPanelSection, ShedFolder } from './shed/installed.js';
+import {
+  assignShedToolSections,
+  findToolsMatchingId,
+  getShedToolIdentity,
+  getVersionlessToolId,
+  indexToolsByShortId,
+} from './shed-tools.js';
 import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from './tool.js';
-import { toolAddress } from './tool-address.js';
-import { AdoptedTools } from './user-tool/adopted.js';
+import { parseShedToolId } from './tool-address.js';
 import { checkExpressions, prepareUserCommand } from './user-tool/command.js';
-import { nameOf, ofOneClass } from './user-tool/dynamic-tools.js';
+import { getDynamicToolId, normalizeToolClass } from './user-tool/dynamic-tools.js';
 import type { Isolate } from './user-tool/evaluation.js';
-import { computeOutputs } from './user-tool/expression-tool.js';
+import { evaluateExpressionTool } from './user-tool/expression-tool.js';
 import { ThreadIsolate } from './user-tool/isolate.js';
-import { DATA_MANAGERS_SECTION, dataManagerOf } from './wrapper/data-manager-conf.js';
-import { importBoundary, type SourceFile, SourceLibrary } from './wrapper/sources.js';
-import { mergedSections, OTHER_SECTION, readSections, type Section, wrapperFiles } from './wrapper/tool-folder.js';
-import { VerdictCache } from './wrapper/verdict-cache.js';
-import { Bodies, readWrapper, toolFrom } from './wrapper/wrapper-file.js';
+import { UserToolCache } from './user-tool/user-tool-cache.js';
+import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-manager-conf.js';
+import { WrapperLoadCache } from './wrapper/load-cache.js';
+import { getImportRootFolder, type SourceFile, SourceFileCache } from './wrapper/sources.js';
+import {
+  DEFAULT_PANEL_SECTION,
+  listWrapperFiles,
+  mergePanelSections,
+  readSections,
+  type ToolboxSection,
+} from './wrapper/tool-folder.js';
+import { createLazyTool, readWrapper, ToolBodyCache } from './wrapper/wrapper-file.js';
 
 export interface ToolboxDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
@@ -79,8 +98,8 @@ export interface ToolboxOptions {
 }
 
 interface LoadDeps {
-  cache: VerdictCache;
-  bodies: Bodies;
+  cache: WrapperLoadCache;
+  bodies: ToolBodyCache;
 }
 
 /** The tools, panel sections and problems from one load of the toolbox. */
@@ -89,15 +108,15 @@ interface ToolCatalogue {
   versions: Map<string, LoadedTool[]>;
   /** A second index of the Tool Shed tools, by the id in their wrappers. */
   ofSheds: Map<string, LoadedTool[]>;
-  sections: Section[];
+  sections: ToolboxSection[];
   problems: ToolProblem[];
 }
 
 const PROBLEMS_MAX = 1000;
 /** Folder of the bundled wrappers. It is in the source tree, because the build does not copy XML. */
-export const BUNDLED_TOOLS = join(packageRoot(), 'node', 'toolbox', 'tools');
+export const BUNDLED_TOOLS_FOLDER = join(packageRoot(), 'node', 'toolbox', 'tools');
 /** Cache of the load results of the bundled wrappers, written during `npm ci`. */
-export const BUNDLED_VERDICTS = join(packageRoot(), '.cache', 'bundled-tools');
+export const BUNDLED_TOOLS_CACHE = join(packageRoot(), '.cache', 'bundled-tools');
 
 export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions): Promise<Toolbox> {
   const { log } = deps;
@@ -108,7 +127,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     isolate,
     privateHosts: () => options.privateHosts ?? [],
   });
-  const adopted = new AdoptedTools();
+  const adopted = new UserToolCache();
   const known = new WeakMap<Tool, LoadedTool>();
   let installed: ToolCatalogue = { versions: new Map(), ofSheds: new Map(), sections: [], problems: [] };
   /** Tools that administrators added through the API, by UUID. */
@@ -117,16 +136,19 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   let catalogue = installed;
   let loading: Promise<void> | undefined;
   const loadDeps: LoadDeps = {
-    cache: await VerdictCache.open(log, options.cache, { writes: options.keepsCache ?? true, seed: BUNDLED_VERDICTS }),
-    bodies: new Bodies(),
+    cache: await WrapperLoadCache.open(log, options.cache, {
+      writes: options.keepsCache ?? true,
+      seed: BUNDLED_TOOLS_CACHE,
+    }),
+    bodies: new ToolBodyCache(),
   };
 
   async function load(): Promise<void> {
     const { installed: own, bundled = true } = options;
-    const folders = [...(bundled ? [BUNDLED_TOOLS] : []), ...options.folders];
+    const folders = [...(bundled ? [BUNDLED_TOOLS_FOLDER] : []), ...options.folders];
     if (own !== undefined && existsSync(own)) folders.push(own);
     const unread: ToolProblem[] = [];
-    const failed = (file: string, error: unknown) => unread.push(problemOf(file, error));
+    const failed = (file: string, error: unknown) => unread.push(toToolProblem(file, error));
     const repositories = own === undefined ? [] : await new ShedFolder(own).all(failed);
     const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
     next.problems.push(...unread.slice(0, PROBLEMS_MAX));
@@ -144,15 +166,15 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   }
 
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
-  const converterFor = converters(deps.datatypes, isInstalled);
-  const checkUnconvertible = hopelessFor(deps.datatypes);
+  const converterFor = createConverterFinder(deps.datatypes, isInstalled);
+  const checkUnconvertible = createUnconvertibleCheck(deps.datatypes);
   const conversions = (tool: Tool, job: ExpandedJob, context: ToolContext) =>
-    conversionsOf(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
+    findRequiredConversions(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
   const planDeps = (context: ToolContext) => ({ context, accepts, edamFormat, log });
   const outputPlan = (tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan => {
-    if (tool.dataSource) return planOutputs(withWords(loaded(tool), job.state), job, planDeps(context));
-    const given = withConversions(job, context, conversions(tool, job, context), foreseen);
+    if (tool.dataSource) return planOutputs(addDataSourceInputs(loaded(tool), job.state), job, planDeps(context));
+    const given = substituteConvertedInputs(job, context, conversions(tool, job, context), predictConvertedDataset);
     return planOutputs(loaded(tool), given.job, planDeps(given.context));
   };
   await load();
@@ -165,11 +187,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     tool(id, version) {
       const one = added.get(id);
       if (one) return one;
-      const address = catalogue.versions.has(id) ? undefined : toolAddress(id);
-      const versions = meantBy(id, catalogue);
+      const address = catalogue.versions.has(id) ? undefined : parseShedToolId(id);
+      const versions = findToolsMatchingId(id, catalogue);
       const named = (wanted: string | undefined) => versions.find((tool) => tool.version === wanted);
       if (version === undefined) return named(address?.version) ?? versions[0];
-      return named(version) ?? versions.find((tool) => isFormerVersion(tool, version));
+      return named(version) ?? versions.find((tool) => isLegacyToolVersion(tool, version));
     },
     problems: () => catalogue.problems,
     async reload() {
@@ -185,14 +207,20 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       deps.afterReload?.();
     },
     tests: (tool) => loaded(tool).tests,
-    expand(tool, inputs, context, { effort = requestEffort(), keepsInvalid = false, isWorkflowStep } = {}) {
-      const expansion = expand(parametersFor(loaded(tool), inputs), currentState(tool, inputs), context, converterFor, {
-        effort,
-        keepsInvalid,
-      });
+    expand(tool, inputs, context, { effort = createRequestStepBudget(), keepsInvalid = false, isWorkflowStep } = {}) {
+      const expansion = expandToolRequest(
+        getInputsWithLegacyOptions(loaded(tool), inputs),
+        migrateToolState(tool, inputs),
+        context,
+        converterFor,
+        {
+          effort,
+          keepsInvalid,
+        },
+      );
       if (isWorkflowStep) return expansion;
       for (const job of Object.keys(expansion.errors).length === 0 ? expansion.jobs : []) {
-        const errors = hookErrors(loaded(tool), job, { context, accepts }, effort);
+        const errors = runValidationHooks(loaded(tool), job, { context, accepts }, effort);
         if (Object.keys(errors).length > 0) return { jobs: keepsInvalid ? [job] : [], errors };
       }
       return expansion;
@@ -202,14 +230,14 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     plan: (...job) => outputPlan(...job).outputs,
     planCollections: (...job) => outputPlan(...job).collections,
     conversions,
-    convertersOf: (extension) => convertersOf(deps.datatypes, isInstalled, extension),
+    convertersOf: (extension) => listConverters(deps.datatypes, isInstalled, extension),
     prepare: (tool, job, context, files) => prepareCommand(loaded(tool), job, planDeps(context), files),
     evaluate(tool, job, context, files) {
       const loadedTool = loaded(tool);
       const { userCommand } = loadedTool;
       return userCommand && prepareUserCommand(isolate, loadedTool, userCommand, job, context, files);
     },
-    compute: (tool, ...job) => computeOutputs(isolate, loaded(tool), ...job),
+    compute: (tool, ...job) => evaluateExpressionTool(isolate, loaded(tool), ...job),
     ofUser(uuid, representation) {
       if (options.userTools === false) return undefined;
       const tool = adopted.get(uuid, representation);
@@ -219,8 +247,8 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     place(tools) {
       const entries = tools.flatMap(({ uuid, hidden, representation }): [string, LoadedTool][] => {
         try {
-          const tool = { ...adopted.get(uuid, ofOneClass(representation)), hidden, section: ADDED_SECTION };
-          return [[uuid, { ...tool, id: nameOf({ uuid, representation }) }]];
+          const tool = { ...adopted.get(uuid, normalizeToolClass(representation)), hidden, section: ADDED_SECTION };
+          return [[uuid, { ...tool, id: getDynamicToolId({ uuid, representation }) }]];
         } catch (error) {
           log.warn({ uuid, error }, 'failed to load a tool added by an administrator');
           return [];
@@ -235,14 +263,19 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       if (userCommand) await checkExpressions(isolate, userCommand);
     },
     form: (tool, context, inputs) => {
-      const versions = (catalogue.versions.get(lineageKey(tool)) ?? [tool]).map(({ version }) => version);
+      const versions = (catalogue.versions.get(getVersionlessToolId(tool)) ?? [tool]).map(({ version }) => version);
       const { datatypes } = deps;
-      const form = toolForm(loaded(tool), { datatypes, converterFor, context, versions: versions.reverse() }, inputs);
-      return shownWithLack(form, deps.programs?.lacks(tool));
+      const form = buildToolForm(
+        loaded(tool),
+        { datatypes, converterFor, context, versions: versions.reverse() },
+        inputs,
+      );
+      return addMissingSoftwareNotice(form, deps.programs?.lacks(tool));
     },
-    definitions: (tool) => parameterDefinitions(loaded(tool).inputs),
-    icon: toolIcon,
-    describe: (tool, shown) => shownWithLack(describeTool(loaded(tool), deps, shown), deps.programs?.lacks(tool)),
+    definitions: (tool) => buildParameterDefinitions(loaded(tool).inputs),
+    icon: readToolIcon,
+    describe: (tool, shown) =>
+      addMissingSoftwareNotice(describeTool(loaded(tool), deps, shown), deps.programs?.lacks(tool)),
   };
 }
 
@@ -281,10 +314,10 @@ async function loadCatalogue(
   const note = (problem: ToolProblem) => {
     if (problems.length < PROBLEMS_MAX) problems.push(problem);
   };
-  const library = new SourceLibrary();
+  const library = new SourceFileCache();
   const tools = new Map<string, LoadedTool>();
-  const sections: Section[] = [];
-  const sectionRequests = new Map<string, SectionWish | undefined>();
+  const sections: ToolboxSection[] = [];
+  const sectionRequests = new Map<string, RequestedPanelSection | undefined>();
   const locations = [
     ...folders.map((folder) => ({ folder, repository: undefined })),
     ...repositories.map((repository) => ({ folder: repository.files, repository })),
@@ -294,49 +327,53 @@ async function loadCatalogue(
       // The path may also name a single wrapper file.
       const kind = statSync(folder, { throwIfNoEntry: false })?.isFile() ? 'file' : 'folder';
       if (kind === 'folder' && !repository) sections.push(...(await readSections(folder)));
-      const boundary = repository ? folder : importBoundary(folder, kind);
-      const files = kind === 'file' ? [folder] : await wrapperFiles(folder);
-      for await (const wrapper of readAll(files, library, (file, error) => note(problemOf(file, error)))) {
+      const boundary = repository ? folder : getImportRootFolder(folder, kind);
+      const files = kind === 'file' ? [folder] : await listWrapperFiles(folder);
+      for await (const wrapper of readAll(files, library, (file, error) => note(toToolProblem(file, error)))) {
         const known = await cache.find(wrapper, boundary, library);
         const read = known ?? (await readWrapper(wrapper, boundary, library));
         if (!known) cache.put(read, boundary);
         const { verdict, sources } = read;
         if (verdict.kind === 'problem') note(verdict.problem);
         if (verdict.kind !== 'tool') continue;
-        const tool = toolFrom(verdict.head, sources, bodies);
-        if (folder === BUNDLED_TOOLS) tool.bundled = true;
+        const tool = createLazyTool(verdict.head, sources, bodies);
+        if (folder === BUNDLED_TOOLS_FOLDER) tool.bundled = true;
         try {
-          if (tool.managesData) tool.dataManager = dataManagerOf(tool.managesData, boundary);
-          if (repository) Object.assign(tool, fromRepository(tool, repository));
+          if (tool.managesData) tool.dataManager = readDataManagerConfig(tool.managesData, boundary);
+          if (repository) Object.assign(tool, getShedToolIdentity(tool, repository));
         } catch (error) {
-          note(problemOf(wrapper.path, error));
+          note(toToolProblem(wrapper.path, error));
           continue;
         }
-        if (repository) sectionRequests.set(lineageKey(tool), repository.section);
+        if (repository) sectionRequests.set(getVersionlessToolId(tool), repository.section);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }
     } catch (error) {
-      note(problemOf(folder, error));
+      note(toToolProblem(folder, error));
     }
   }
   await cache.save();
   const versions = new Map<string, LoadedTool[]>();
   for (const tool of tools.values()) {
-    const list = versions.get(lineageKey(tool));
+    const list = versions.get(getVersionlessToolId(tool));
     if (list) list.push(tool);
-    else versions.set(lineageKey(tool), [tool]);
+    else versions.set(getVersionlessToolId(tool), [tool]);
   }
   for (const list of versions.values()) list.sort((a, b) => compareVersions(b.version, a.version));
   const managers = [...versions].filter(([, [newest]]) => newest?.dataManager).map(([id]) => id);
   for (const id of managers) sectionRequests.delete(id);
-  const all = [...sections, ...shedSections(sectionRequests, sections), { ...DATA_MANAGERS_SECTION, tools: managers }];
-  return { versions, ofSheds: byShortId(versions), sections: assignSections(versions, all), problems };
+  const all = [
+    ...sections,
+    ...assignShedToolSections(sectionRequests, sections),
+    { ...DATA_MANAGERS_SECTION, tools: managers },
+  ];
+  return { versions, ofSheds: indexToolsByShortId(versions), sections: assignSections(versions, all), problems };
 }
 
 /** Yields the files in order, with read-ahead. An unreadable file is reported to `failed` and skipped. */
 async function* readAll(
   files: readonly string[],
-  library: SourceLibrary,
+  library: SourceFileCache,
   failed: (file: string, error: unknown) => void,
 ): AsyncGenerator<SourceFile> {
   const pending: Promise<SourceFile | undefined>[] = [];
@@ -356,13 +393,13 @@ async function* readAll(
  * Assigns each tool its section and returns the panel's sections in order. Hidden tools get a section but are not
  * listed.
  */
-function assignSections(versions: Map<string, LoadedTool[]>, given: readonly Section[]): Section[] {
-  const merged = new Map(mergedSections(given).map((section) => [section.id, section]));
+function assignSections(versions: Map<string, LoadedTool[]>, given: readonly ToolboxSection[]): ToolboxSection[] {
+  const merged = new Map(mergePanelSections(given).map((section) => [section.id, section]));
   const named = new Set([...merged.values()].flatMap(({ tools }) => tools));
   const rest = [...versions.keys()].filter((id) => !named.has(id));
   if (rest.length > 0) {
-    const other = merged.get(OTHER_SECTION.id);
-    merged.set(OTHER_SECTION.id, { ...OTHER_SECTION, tools: [...(other?.tools ?? []), ...rest] });
+    const other = merged.get(DEFAULT_PANEL_SECTION.id);
+    merged.set(DEFAULT_PANEL_SECTION.id, { ...DEFAULT_PANEL_SECTION, tools: [...(other?.tools ?? []), ...rest] });
   }
   for (const { id, name, tools } of merged.values()) {
     for (const tool of tools.flatMap((one) => versions.get(one) ?? [])) tool.section = { id, name };

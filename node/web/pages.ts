@@ -6,7 +6,7 @@
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import { CLIENT_ASSET } from '../remote/assets/client-asset.js';
 
-export interface ClientPage {
+export interface ClientPageOptions {
   /** The page title, shown until the client sets its own. */
   title: string;
   /** The startup options passed to the Galaxy client's `config.set`. */
@@ -18,12 +18,12 @@ export interface ClientPage {
   network?: { url: string; account: string | null } | undefined;
 }
 
-export const SANITIZE_SCRIPT = '/static/galaxy-node/sanitize.js';
-export const CHARTS_SCRIPT = '/static/galaxy-node/charts.js';
-export const FOLLOW_SCRIPT = '/static/galaxy-node/follow.js';
-export const UPLOADS_SCRIPT = '/static/galaxy-node/uploads.js';
-export const SIGNED_IN_SCRIPT = '/static/galaxy-node/signed-in.js';
-export const LANDING_SCRIPT = '/static/galaxy-node/landing.js';
+export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
+export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
+export const FOLLOW_HOME_SCRIPT_PATH = '/static/galaxy-node/follow.js';
+export const UPLOAD_ERRORS_SCRIPT_PATH = '/static/galaxy-node/uploads.js';
+export const SIGN_IN_RELOAD_SCRIPT_PATH = '/static/galaxy-node/signed-in.js';
+export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
 
 /**
  * Admin pages for features that the node lacks. They are hidden with CSS, because the client has no option for that.
@@ -47,19 +47,25 @@ const hidden = [
   .join('');
 
 /** Returns the client page's inline scripts, which its Content Security Policy allows by hash. */
-export function inlineScripts({ options, network }: ClientPage): { config: string; network?: string } {
+export function buildInlineScripts({ options, network }: ClientPageOptions): { config: string; network?: string } {
   const config = `config.set(${embedJson({ options, bootstrapped: {}, form_input_auto_focus: false })});`;
   return network === undefined ? { config } : { config, network: `window.galaxyNetwork=${embedJson(network)};` };
 }
 
 /** Renders the single page that serves every client route. The client reads its root URL from the `index` link. */
-export function clientPage(page: ClientPage): string {
+export function renderClientPage(page: ClientPageOptions): string {
   const { title, scripts = [], hasInteractiveTools } = page;
-  const { config, network } = inlineScripts(page);
+  const { config, network } = buildInlineScripts(page);
   const asset = (name: string) => `/static/dist/${name}?v=${CLIENT_ASSET.version}`;
   const started = network === undefined ? '' : `<script>${network}</script>`;
-  const own = [SANITIZE_SCRIPT, CHARTS_SCRIPT, UPLOADS_SCRIPT, SIGNED_IN_SCRIPT, LANDING_SCRIPT];
-  const paths = [...(network === undefined ? [] : [FOLLOW_SCRIPT]), ...own, ...scripts];
+  const own = [
+    SANITIZE_SCRIPT_PATH,
+    CHARTS_SCRIPT_PATH,
+    UPLOAD_ERRORS_SCRIPT_PATH,
+    SIGN_IN_RELOAD_SCRIPT_PATH,
+    TOOL_LANDING_SCRIPT_PATH,
+  ];
+  const paths = [...(network === undefined ? [] : [FOLLOW_HOME_SCRIPT_PATH]), ...own, ...scripts];
   const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');
   return `<!DOCTYPE html>
 <html lang="en">
@@ -84,7 +90,7 @@ ${extra}<script src="${asset('libs.bundled.js')}"></script>
 }
 
 /** The frame of a Vega chart. Its script is inline, because a sandboxed frame's requests lack the gateway's routing cookie. */
-export function chartPage(script: string): string {
+export function renderChartPage(script: string): string {
   return `<!DOCTYPE html>
 <html lang="en">
 <head><meta charset="utf-8"><title>Chart</title>
@@ -95,7 +101,7 @@ export function chartPage(script: string): string {
 }
 
 /** Renders the welcome page, which the client shows in an iframe in its centre panel. */
-export function welcomePage(node: { name: string }, paragraphs: readonly string[] = []): string {
+export function renderWelcomePage(node: { name: string }, paragraphs: readonly string[] = []): string {
   const [lead = 'This is a Galaxy node.', ...more] = paragraphs;
   return plainPage(
     'Welcome',
@@ -113,7 +119,7 @@ This node is independent of, and not endorsed by, the Galaxy Project.</p>`,
   );
 }
 
-export interface Waiting {
+export interface ClientInstallNotice {
   /** One sentence on the state of the web client's installation. */
   what: string;
   /** Why the last download attempt failed, with a suggested fix. */
@@ -121,7 +127,11 @@ export interface Waiting {
 }
 
 /** Renders the self-refreshing page that is shown until the web client is installed. */
-export function waitingPage(node: { name: string }, { what, problem }: Waiting, refreshSeconds: number): string {
+export function renderClientInstallPage(
+  node: { name: string },
+  { what, problem }: ClientInstallNotice,
+  refreshSeconds: number,
+): string {
   return plainPage(
     'Galaxy is being set up',
     `<h1>${escapeHtml(node.name)}</h1>

@@ -1,29 +1,29 @@
-/** The Content Security Policies of the web client's pages. docs/decisions/059-users-text.md gives the reasons. */
-import { contentPolicy, scriptHash } from '../../protocol/runtime/http/content-policy.js';
+/** The Content Security Policies of the web client's pages. docs/design/decisions/059-users-text.md gives the reasons. */
+import { buildContentSecurityPolicy, getCspScriptHash } from '../../protocol/runtime/http/content-policy.js';
 
-export function clientPolicy(inlineScripts: readonly string[]): string {
-  return contentPolicy({
+export function buildWebClientCsp(inlineScripts: readonly string[]): string {
+  return buildContentSecurityPolicy({
     // Pages embed external images, and the client queries other servers for citations, workflows and genomes.
     'default-src': '* data: blob:',
     // The client does not start without 'unsafe-eval': it compiles its own templates while it loads.
-    'script-src': ["'self'", "'unsafe-eval'", ...inlineScripts.map(scriptHash)].join(' '),
+    'script-src': ["'self'", "'unsafe-eval'", ...inlineScripts.map(getCspScriptHash)].join(' '),
     'worker-src': "'self' blob:",
   });
 }
 
 /** Returns the CSP of a Vega chart's sandboxed frame. Only an online chart may load from or link to other servers. */
-export function chartPolicy(script: string, isOnline: boolean): string {
-  return contentPolicy({
+export function buildChartFrameCsp(script: string, isOnline: boolean): string {
+  return buildContentSecurityPolicy({
     sandbox: `allow-scripts allow-downloads${isOnline ? ' allow-popups' : ''}`,
     'default-src': `${isOnline ? '* ' : ''}data: blob:`,
-    'script-src': `${scriptHash(script)} 'unsafe-eval'`,
+    'script-src': `${getCspScriptHash(script)} 'unsafe-eval'`,
   });
 }
 
 /** Returns the CSP of the /node page, which allows only its own resources and requests to the network's address. */
-export function nodePagePolicy(networkUrl: string | undefined): string {
+export function buildNodePageCsp(networkUrl: string | undefined): string {
   const network = networkUrl === undefined ? '' : ` ${new URL(networkUrl).origin}`;
-  return contentPolicy({
+  return buildContentSecurityPolicy({
     'default-src': "'none'",
     'style-src': "'self'",
     'img-src': "'self'",

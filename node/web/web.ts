@@ -7,30 +7,35 @@ import { join } from 'node:path';
 import fastifyStatic from '@fastify/static';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { contentPolicy, POLICY_HEADER } from '../../protocol/runtime/http/content-policy.js';
-import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { buildContentSecurityPolicy, CSP_HEADER } from '../../protocol/runtime/http/content-policy.js';
+import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { inBytes } from '../../protocol/runtime/text/amounts.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import type { NodeOptions } from '../options.js';
-import { ClientKeeper, type ClientKeeperDeps, type ClientState, ownClientFolders } from './client-keeper.js';
 import {
-  CHARTS_SCRIPT,
-  chartPage,
-  clientPage,
-  FOLLOW_SCRIPT,
-  inlineScripts,
-  LANDING_SCRIPT,
-  SANITIZE_SCRIPT,
-  SIGNED_IN_SCRIPT,
-  UPLOADS_SCRIPT,
-  type Waiting,
-  waitingPage,
-  welcomePage,
+  getWebClientFolders,
+  WebClientInstaller,
+  type WebClientInstallerDeps,
+  type WebClientInstallState,
+} from './client-installer.js';
+import {
+  buildInlineScripts,
+  CHARTS_SCRIPT_PATH,
+  type ClientInstallNotice,
+  FOLLOW_HOME_SCRIPT_PATH,
+  renderChartPage,
+  renderClientInstallPage,
+  renderClientPage,
+  renderWelcomePage,
+  SANITIZE_SCRIPT_PATH,
+  SIGN_IN_RELOAD_SCRIPT_PATH,
+  TOOL_LANDING_SCRIPT_PATH,
+  UPLOAD_ERRORS_SCRIPT_PATH,
 } from './pages.js';
-import { chartPolicy, clientPolicy, nodePagePolicy } from './policies.js';
+import { buildChartFrameCsp, buildNodePageCsp, buildWebClientCsp } from './policies.js';
 
-export interface WebDeps {
+export interface WebFrontendDeps {
   clock: Clock;
   log: Logger;
   identity: { name: string; peerId: string };
@@ -43,10 +48,10 @@ export interface WebDeps {
   /** Returns the home page's paragraphs for the requesting user. */
   welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
   /** Replaces the web client download in tests. */
-  fetchClient?: ClientKeeperDeps['fetch'];
+  fetchClient?: WebClientInstallerDeps['fetch'];
 }
 
-export interface WebOptions {
+export interface WebFrontendOptions {
   /** Paths of scripts that the client's page loads before Galaxy's own. */
   scripts?: readonly string[];
   /** Candidate folders of the web client. Defaults to the package's copy, then the data folder. */
@@ -54,17 +59,17 @@ export interface WebOptions {
 }
 
 /** Returns the web client's startup configuration for a request. */
-export type Boot = (
+export type ClientBootConfigProvider = (
   request: FastifyRequest,
   reply: FastifyReply,
 ) => { mustSignIn: boolean; options: object; network?: { url: string; account: string | null } };
 
-export interface Web extends Part {
+export interface WebFrontend extends LifecycleService {
   start(): Promise<void>;
   stop(): Promise<void>;
-  readonly clientState: ClientState;
-  register(app: FastifyInstance, boot: Boot): Promise<void>;
-  page(request: FastifyRequest, reply: FastifyReply, boot: Boot): Promise<boolean>;
+  readonly clientState: WebClientInstallState;
+  register(app: FastifyInstance, boot: ClientBootConfigProvider): Promise<void>;
+  page(request: FastifyRequest, reply: FastifyReply, boot: ClientBootConfigProvider): Promise<boolean>;
 }
 
 /** Client routes that are available without signing in. */
@@ -74,12 +79,12 @@ const YEAR_MS = 365 * 24 * 3_600_000;
 const DAY_MS = 24 * 3_600_000;
 /** File names of the node's own scripts and styles, by URL path. */
 const VERSIONED = {
-  [SANITIZE_SCRIPT]: 'sanitize.js',
-  [CHARTS_SCRIPT]: 'charts.js',
-  [FOLLOW_SCRIPT]: 'follow.js',
-  [UPLOADS_SCRIPT]: 'uploads.js',
-  [SIGNED_IN_SCRIPT]: 'signed-in.js',
-  [LANDING_SCRIPT]: 'landing.js',
+  [SANITIZE_SCRIPT_PATH]: 'sanitize.js',
+  [CHARTS_SCRIPT_PATH]: 'charts.js',
+  [FOLLOW_HOME_SCRIPT_PATH]: 'follow.js',
+  [UPLOAD_ERRORS_SCRIPT_PATH]: 'uploads.js',
+  [SIGN_IN_RELOAD_SCRIPT_PATH]: 'signed-in.js',
+  [TOOL_LANDING_SCRIPT_PATH]: 'landing.js',
   '/static/galaxy-node/again.js': 'again.js',
   '/static/galaxy-node/node.js': 'node/node.js',
   '/static/galaxy-node/admin.js': 'node/admin.js',
@@ -89,22 +94,22 @@ const VERSIONED = {
 /** Matches files that webpack names by their content hash. */
 const NAMED_BY_CONTENT = /(^|\/)[0-9a-f]{20}\.\w+$/;
 
-export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
+export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOptions = {}): WebFrontend {
   const { clock, log } = deps;
-  const installer = new ClientKeeper(
+  const installer = new WebClientInstaller(
     { clock, log, ...(deps.fetchClient ? { fetch: deps.fetchClient } : {}) },
     {
       folder: deps.options['client.folder'],
-      own: options.clientFolders ?? ownClientFolders(deps.options.dataFolder),
+      own: options.clientFolders ?? getWebClientFolders(deps.options.dataFolder),
     },
   );
 
-  const sendClient = (request: FastifyRequest, reply: FastifyReply, boot: Boot): void => {
+  const sendClient = (request: FastifyRequest, reply: FastifyReply, boot: ClientBootConfigProvider): void => {
     restrictFraming(reply);
     const { state } = installer;
     if (state.is !== 'ready') {
       reply.code(503).header('retry-after', String(REFRESH_SECONDS));
-      html(reply, waitingPage(deps.identity, describeInstallState(state), REFRESH_SECONDS));
+      html(reply, renderClientInstallPage(deps.identity, describeInstallState(state), REFRESH_SECONDS));
       return;
     }
     const { mustSignIn, options: started, network } = boot(request, reply);
@@ -117,8 +122,8 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasInteractiveTools = deps.options['interactive.enabled'];
     const page = { title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools };
-    reply.header(POLICY_HEADER, clientPolicy(Object.values(inlineScripts(page))));
-    html(reply, clientPage(page));
+    reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
+    html(reply, renderClientPage(page));
   };
 
   return {
@@ -150,7 +155,7 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
         const files = deps.visualizations?.files(name);
         if (files === undefined) return reply.callNotFound();
         // Block scripts in HTML files: visualisation packages include demo pages that would show a dataset unsanitised.
-        if (!file.endsWith('.js')) reply.header(POLICY_HEADER, contentPolicy({ 'script-src': "'none'" }));
+        if (!file.endsWith('.js')) reply.header(CSP_HEADER, buildContentSecurityPolicy({ 'script-src': "'none'" }));
         return reply
           .header('cache-control', 'public, no-cache')
           .header('vary', 'accept-encoding')
@@ -178,17 +183,20 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
       app.get('/static/galaxy-node/chart', asFile, async (request, reply) => {
         const script = await readFile(join(own, 'chart-frame.js'), 'utf8');
         const { online } = request.query as { online?: unknown };
-        return html(reply.header(POLICY_HEADER, chartPolicy(script, online !== undefined)), chartPage(script));
+        return html(
+          reply.header(CSP_HEADER, buildChartFrameCsp(script, online !== undefined)),
+          renderChartPage(script),
+        );
       });
       app.get('/node', asFile, (_request, reply) => {
         restrictFraming(reply);
-        reply.header(POLICY_HEADER, nodePagePolicy(deps.networkUrl?.()));
+        reply.header(CSP_HEADER, buildNodePageCsp(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
       for (const path of ['/welcome', '/static/welcome.html']) {
         app.get(path, async (request, reply) => {
           restrictFraming(reply);
-          return html(reply, welcomePage(deps.identity, await deps.welcome?.(request)));
+          return html(reply, renderWelcomePage(deps.identity, await deps.welcome?.(request)));
         });
       }
       app.get('/', async (request, reply) => {
@@ -233,14 +241,14 @@ function pathOf(request: FastifyRequest): string {
   return (request.url.split('?')[0] ?? '/').replace(/(.)\/$/, '$1');
 }
 
-function describeInstallState(state: Exclude<ClientState, { is: 'ready' }>): Waiting {
+function describeInstallState(state: Exclude<WebClientInstallState, { is: 'ready' }>): ClientInstallNotice {
   switch (state.is) {
     case 'looking':
       return { what: 'Looking for the web client.' };
     case 'fetching': {
-      const all = state.bytesTotal > 0 ? ` of ${inBytes(state.bytesTotal)}` : '';
+      const all = state.bytesTotal > 0 ? ` of ${formatBytes(state.bytesTotal)}` : '';
       const unpacking =
-        state.step === 'unpack' ? `Unpacking the web client (${inBytes(state.bytes)}${all}).` : undefined;
+        state.step === 'unpack' ? `Unpacking the web client (${formatBytes(state.bytes)}${all}).` : undefined;
       return { what: unpacking ?? 'Downloading the web client with npm (13 MB).' };
     }
     case 'waiting':

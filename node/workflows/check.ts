@@ -1,28 +1,28 @@
 /** Validates a workflow before it is saved, whatever its source format. Errors name the offending step. */
 import { INPUT_LIMITS } from '../../protocol/runtime/input/limits.js';
-import { ORDER_ONLY, type WorkflowDefinition, type WorkflowStep } from './definition.js';
+import { ORDER_ONLY_CONNECTION, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { workflowErrors } from './errors.js';
 
 /** Maximum number of steps in a workflow, including its subworkflows. */
-export const STEPS_MAX = INPUT_LIMITS.workflow.max.steps;
+export const WORKFLOW_STEPS_MAX = INPUT_LIMITS.workflow.max.steps;
 
 type Named = Pick<Partial<WorkflowStep>, 'label' | 'tool'>;
 
 /** Formats a step's name for messages: its 1-based number, and its label or tool id. */
-export function nameOfStep(index: number, { label, tool }: Named = {}): string {
+export function formatStepName(index: number, { label, tool }: Named = {}): string {
   const name = label ?? tool?.id;
   return name ? `step ${index + 1} ("${name.slice(0, 200)}")` : `step ${index + 1}`;
 }
 
-export function badStep(index: number, step: Named | undefined, reason: string): Error {
-  return workflowErrors('bad-step', { step: nameOfStep(index, step), reason });
+export function createBadStepError(index: number, step: Named | undefined, reason: string): Error {
+  return workflowErrors('bad-step', { step: formatStepName(index, step), reason });
 }
 
 /** Maps the names of a subworkflow's inputs (label or index) to the indices of its input steps. */
-export function innerInputs({ steps }: WorkflowDefinition): Map<string, number> {
+export function getSubworkflowInputs({ steps }: WorkflowDefinition): Map<string, number> {
   const inputs = new Map<string, number>();
   for (const [index, { type, label }] of steps.entries()) {
-    if (!isInput(type)) continue;
+    if (!isInputStepType(type)) continue;
     inputs.set(String(index), index);
     if (label) inputs.set(label, index);
   }
@@ -30,7 +30,7 @@ export function innerInputs({ steps }: WorkflowDefinition): Map<string, number> 
 }
 
 /** Maps the names of a subworkflow's outputs (label, or Galaxy's `step:output`) to its steps' outputs. */
-export function innerOutputs({ steps }: WorkflowDefinition): Map<string, { step: number; output: string }> {
+export function getSubworkflowOutputs({ steps }: WorkflowDefinition): Map<string, { step: number; output: string }> {
   const outputs = new Map<string, { step: number; output: string }>();
   for (const [step, { outputs: marked }] of steps.entries()) {
     for (const { output, label } of marked) {
@@ -41,7 +41,7 @@ export function innerOutputs({ steps }: WorkflowDefinition): Map<string, { step:
   return outputs;
 }
 
-export function isInput(type: WorkflowStep['type']): boolean {
+export function isInputStepType(type: WorkflowStep['type']): boolean {
   return type === 'data_input' || type === 'data_collection_input' || type === 'parameter_input';
 }
 
@@ -50,29 +50,30 @@ export function isInput(type: WorkflowStep['type']): boolean {
  * they are only known where the tool is installed.
  * @throws `workflows/bad-step`
  */
-export function checkSteps(steps: readonly WorkflowStep[]): void {
+export function validateWorkflowSteps(steps: readonly WorkflowStep[]): void {
   const outputs = steps.map(outputsOf);
   const labels = new Set<string>();
   const outputLabels = new Set<string>();
   for (const [index, step] of steps.entries()) {
-    if (step.label && labels.has(step.label)) throw badStep(index, step, 'has the same label as another step');
+    if (step.label && labels.has(step.label))
+      throw createBadStepError(index, step, 'has the same label as another step');
     if (step.label) labels.add(step.label);
     const named = new Set<string>();
     for (const { output, label } of step.outputs) {
-      if (output === '') throw badStep(index, step, 'has a workflow output without a name');
-      if (named.has(output)) throw badStep(index, step, `lists "${output}" as a workflow output twice`);
+      if (output === '') throw createBadStepError(index, step, 'has a workflow output without a name');
+      if (named.has(output)) throw createBadStepError(index, step, `lists "${output}" as a workflow output twice`);
       named.add(output);
       if (label && outputLabels.has(label)) {
-        throw badStep(index, step, `uses the output label "${label}", which another output already has`);
+        throw createBadStepError(index, step, `uses the output label "${label}", which another output already has`);
       }
       if (label) outputLabels.add(label);
     }
     for (const { input, from } of step.connections) {
       const source = steps[from.step];
       const given = outputs[from.step];
-      if (given === undefined || given.has(from.output) || from.output === ORDER_ONLY) continue;
-      const name = nameOfStep(from.step, source);
-      throw badStep(
+      if (given === undefined || given.has(from.output) || from.output === ORDER_ONLY_CONNECTION) continue;
+      const name = formatStepName(from.step, source);
+      throw createBadStepError(
         index,
         step,
         `has its input "${input}" connected to the output "${from.output}" of ${name}, which has no such output`,
@@ -83,6 +84,6 @@ export function checkSteps(steps: readonly WorkflowStep[]): void {
 
 /** Returns a step's output names, or undefined if the workflow definition does not determine them. */
 function outputsOf({ type, subworkflow }: WorkflowStep): Pick<Set<string>, 'has'> | undefined {
-  if (isInput(type)) return new Set(['output']);
-  return subworkflow && innerOutputs(subworkflow);
+  if (isInputStepType(type)) return new Set(['output']);
+  return subworkflow && getSubworkflowOutputs(subworkflow);
 }

@@ -34,7 +34,7 @@ export interface WorkflowStep {
    * as `{__class__: 'ConnectedValue'}`.
    */
   state: JsonObject;
-  connections: Connection[];
+  connections: StepConnection[];
   /** The step's outputs that are marked as workflow outputs. */
   outputs: WorkflowOutput[];
   actions: PostJobAction[];
@@ -55,14 +55,14 @@ export interface StepTool {
 }
 
 /** Galaxy's name for both ends of a connection that carries no data, and only makes one step wait for another. */
-export const ORDER_ONLY = '__NO_INPUT_OUTPUT_NAME__';
+export const ORDER_ONLY_CONNECTION = '__NO_INPUT_OUTPUT_NAME__';
 
 /** The steps of a workflow, each followed by those of its subworkflow. */
-export function allSteps({ steps }: Pick<WorkflowDefinition, 'steps'>): WorkflowStep[] {
-  return steps.flatMap((step) => [step, ...(step.subworkflow ? allSteps(step.subworkflow) : [])]);
+export function flattenWorkflowSteps({ steps }: Pick<WorkflowDefinition, 'steps'>): WorkflowStep[] {
+  return steps.flatMap((step) => [step, ...(step.subworkflow ? flattenWorkflowSteps(step.subworkflow) : [])]);
 }
 
-export interface Connection {
+export interface StepConnection {
   /**
    * The connected input: a parameter path (`queries_0|input2`), a subworkflow input's label or index, or a `when`
    * variable.

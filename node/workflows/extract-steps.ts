@@ -1,35 +1,39 @@
 /** Groups the jobs of an extraction into steps, and finds which step or input feeds which parameter. Pure. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
-import { collectionsIn, datasetsIn, madeParts } from '../data/collections/places.js';
-import { pathsWith } from '../data/provenance/job-references.js';
-import { Counterparts, type Item, lineageOf } from '../data/provenance/lineage.js';
+import {
+  iterateCollectionDatasets,
+  iterateJobProducedParts,
+  iterateNestedCollections,
+} from '../data/collections/traversal.js';
+import { findDataReferencePaths } from '../data/provenance/job-references.js';
+import { getCopyLineage, type HistoryItemRecord, RelatedCopyIndex } from '../data/provenance/lineage.js';
 
 /** One run of a tool: a single job, or all jobs of a run over a collection. */
-export interface ToolStep {
+export interface ExtractedToolStep {
   jobs: [JobRecord, ...JobRecord[]];
   /** Ids of the step's output datasets and collections, by output name. */
   outputs: Map<string, string>;
 }
 
-export interface Source {
-  step: ToolStep | Item;
+export interface ExtractedStepOutput {
+  step: ExtractedToolStep | HistoryItemRecord;
   output: string;
 }
 
 /**
  * Groups jobs into workflow steps. Selecting any job of a run that was mapped over a collection selects the whole run.
  */
-export function toolSteps(view: AccountView, jobs: readonly JobRecord[]): ToolStep[] {
-  const stepOf = new Map<string, ToolStep>();
+export function groupJobsIntoSteps(view: AccountView, jobs: readonly JobRecord[]): ExtractedToolStep[] {
+  const stepOf = new Map<string, ExtractedToolStep>();
   for (const history of new Set(jobs.map((job) => job.history))) {
     for (const whole of view.items(history).collections) {
       // Skip a copy whose original is in the same account, because the original may cover the same jobs.
       if (!whole.implicit || view.get('collection', whole.copiedFrom ?? '')) continue;
-      const parts = [...madeParts(view, whole)];
+      const parts = [...iterateJobProducedParts(view, whole)];
       const [first, ...others] = parts.flatMap(({ job }) => view.get('job', job ?? '') ?? []);
       const output = parts[0]?.output;
       if (first === undefined || output === undefined) continue;
-      const step: ToolStep = stepOf.get(first.id) ?? { jobs: [first, ...others], outputs: new Map() };
+      const step: ExtractedToolStep = stepOf.get(first.id) ?? { jobs: [first, ...others], outputs: new Map() };
       if (!step.outputs.has(output)) step.outputs.set(output, whole.id);
       for (const { id } of step.jobs) stepOf.set(id, step);
     }
@@ -42,7 +46,7 @@ export function toolSteps(view: AccountView, jobs: readonly JobRecord[]): ToolSt
 }
 
 interface Container {
-  source: Source;
+  source: ExtractedStepOutput;
   /** Ids of the collection's datasets and nested collections. */
   parts: ReadonlySet<string>;
   /** Ids of the earliest originals from which the collection's datasets were copied. */
@@ -53,23 +57,27 @@ interface Container {
  * Maps history items to the workflow input or step output that provides them. A copy has the same source as its
  * original.
  */
-export class Sources {
-  private readonly known: Counterparts;
-  private readonly whole = new Map<string, Source>();
+export class ConnectionSourceIndex {
+  private readonly known: RelatedCopyIndex;
+  private readonly whole = new Map<string, ExtractedStepOutput>();
   /** The collections that contain each dataset, keyed by the id of the dataset's earliest original. */
   private readonly containers = new Map<string, Container[]>();
 
   constructor(private readonly view: AccountView) {
-    this.known = new Counterparts(view);
+    this.known = new RelatedCopyIndex(view);
   }
 
-  add(id: string, source: Source): void {
+  add(id: string, source: ExtractedStepOutput): void {
     if (this.whole.has(id)) return;
     this.whole.set(id, source);
     this.known.add(id);
     const record = this.view.get('collection', id);
     if (record === undefined) return;
-    const parts = new Set([...datasetsIn(this.view, record), ...collectionsIn(this.view, record)].map((one) => one.id));
+    const parts = new Set(
+      [...iterateCollectionDatasets(this.view, record), ...iterateNestedCollections(this.view, record)].map(
+        (one) => one.id,
+      ),
+    );
     for (const part of parts) this.known.add(part);
     const container = { source, parts, originals: new Set(this.originalsIn(id)) };
     for (const original of container.originals) {
@@ -80,7 +88,7 @@ export class Sources {
   /**
    * Returns the step outputs to connect to a parameter. Empty unless every item used for that parameter has a source.
    */
-  feeding({ jobs }: ToolStep, parameter: string): Source[] {
+  feeding({ jobs }: ExtractedToolStep, parameter: string): ExtractedStepOutput[] {
     const idsOf = (job: JobRecord) => (job.inputs[parameter] ?? []).map(({ id }) => this.known.find(id) ?? id);
     const given = idsOf(jobs[0]);
     const all = new Set(jobs.flatMap(idsOf));
@@ -92,8 +100,10 @@ export class Sources {
     );
     // A dataset can be both a history item and a collection element. An `element_identifier` shows that it was used as
     // an element.
-    const isNamed = pathsWith(jobs[0].params, (reference) => 'element_identifier' in reference).has(parameter);
-    const sources = new Set<Source>();
+    const isNamed = findDataReferencePaths(jobs[0].params, (reference) => 'element_identifier' in reference).has(
+      parameter,
+    );
+    const sources = new Set<ExtractedStepOutput>();
     for (const id of given) {
       const [original = ''] = this.view.get('dataset', id) ? this.originalsIn(id) : [];
       const enclosing = (
@@ -110,7 +120,7 @@ export class Sources {
 
   private originalsIn(id: string): string[] {
     const record = this.view.get('collection', id);
-    const datasets = record ? Array.from(datasetsIn(this.view, record), (one) => one.id) : [id];
-    return datasets.flatMap((dataset) => lineageOf(this.view, dataset).slice(-1));
+    const datasets = record ? Array.from(iterateCollectionDatasets(this.view, record), (one) => one.id) : [id];
+    return datasets.flatMap((dataset) => getCopyLineage(this.view, dataset).slice(-1));
   }
 }

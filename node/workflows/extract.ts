@@ -2,19 +2,19 @@
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
-import { isUpload } from '../data/datasets/job-state.js';
-import { pathsWith, UNAVAILABLE } from '../data/provenance/job-references.js';
-import { type Item, itemOf, lineageOf } from '../data/provenance/lineage.js';
-import { Sources, type ToolStep, toolSteps } from './extract-steps.js';
+import { isUploadJob } from '../data/datasets/job-state.js';
+import { findDataReferencePaths, UNAVAILABLE_INPUT_REF } from '../data/provenance/job-references.js';
+import { findHistoryItem, getCopyLineage, type HistoryItemRecord } from '../data/provenance/lineage.js';
+import { ConnectionSourceIndex, type ExtractedToolStep, groupJobsIntoSteps } from './extract-steps.js';
 
-export interface Extraction {
+export interface WorkflowExtractionRequest {
   name: string;
   jobs: readonly string[];
-  inputs: readonly ChosenInput[];
+  inputs: readonly ExtractionInput[];
 }
 
 /** A dataset or collection selected as a workflow input. `name` is the input's label, by default the item's name. */
-export interface ChosenInput {
+export interface ExtractionInput {
   id: string;
   name?: string | undefined;
 }
@@ -25,19 +25,21 @@ interface Source {
 }
 
 /** Builds a workflow, in .ga format, from the selected jobs and inputs. */
-export function extracted(view: AccountView, request: Extraction): object {
-  const sources = new Sources(view);
+export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtractionRequest): object {
+  const sources = new ConnectionSourceIndex(view);
   const { steps, add } = canvas();
   /** Step numbers assigned so far; undefined while a step's sources are still being placed. */
-  const numbers = new Map<ToolStep | Item, number | undefined>();
+  const numbers = new Map<ExtractedToolStep | HistoryItemRecord, number | undefined>();
   const labels = new Set<string>();
   const jobs = request.jobs.flatMap((id) => view.get('job', id) ?? []).sort((a, b) => a.createdAt - b.createdAt);
-  const uploaded = jobs.filter(isUpload).flatMap((job) => Object.values({ ...job.outputs, ...job.outputCollections }));
+  const uploaded = jobs
+    .filter(isUploadJob)
+    .flatMap((job) => Object.values({ ...job.outputs, ...job.outputCollections }));
   const inputs = new Map(request.inputs.map(({ id, name }) => [id, name]));
-  const chosen = new Set([...inputs.keys()].flatMap((id) => lineageOf(view, id)));
+  const chosen = new Set([...inputs.keys()].flatMap((id) => getCopyLineage(view, id)));
   for (const id of uploaded) if (!chosen.has(id)) inputs.set(id, undefined);
   for (const [id, given] of inputs) {
-    const item = itemOf(view, id);
+    const item = findHistoryItem(view, id);
     if (item === undefined) continue;
     const name = given || item.name;
     let label = name;
@@ -46,19 +48,19 @@ export function extracted(view: AccountView, request: Extraction): object {
     numbers.set(item, add({ label, ...inputStep(item) }));
     sources.add(id, { step: item, output: 'output' });
   }
-  const tools = toolSteps(
+  const tools = groupJobsIntoSteps(
     view,
-    jobs.filter((job) => !isUpload(job)),
+    jobs.filter((job) => !isUploadJob(job)),
   );
   for (const step of tools) for (const [output, id] of step.outputs) sources.add(id, { step, output });
   // Ids and times do not order imported, copied or rerun jobs reliably, so each step places its sources first.
-  const place = (step: ToolStep | Item): number | undefined => {
+  const place = (step: ExtractedToolStep | HistoryItemRecord): number | undefined => {
     if (numbers.has(step) || !('jobs' in step)) return numbers.get(step);
     numbers.set(step, undefined);
     const [job] = step.jobs;
     const connections: { [input: string]: Source[] } = Object.create(null);
     // A parameter with an unavailable input stays unconnected, so that the user sets it at run time.
-    const incomplete = pathsWith(job.params, ({ id }) => id === UNAVAILABLE.id);
+    const incomplete = findDataReferencePaths(job.params, ({ id }) => id === UNAVAILABLE_INPUT_REF.id);
     for (const input of Object.keys(job.inputs)) {
       for (const source of incomplete.has(input) ? [] : sources.feeding(step, input)) {
         const id = place(source.step);
@@ -79,7 +81,7 @@ export function extracted(view: AccountView, request: Extraction): object {
   return { name: request.name, steps };
 }
 
-function inputStep(item: Item): object {
+function inputStep(item: HistoryItemRecord): object {
   if (!('elements' in item)) return { type: 'data_input', tool_state: {} };
   const columns = item.sheet && { column_definitions: item.sheet.columns };
   return { type: 'data_collection_input', tool_state: { collection_type: item.collectionType, ...columns } };

@@ -29,7 +29,10 @@ export function isInputType(type: unknown): boolean {
  * @param step The input's name, for error messages
  * @throws `workflows/bad-step`
  */
-export function inputFields(fields: Record<string, unknown>, step: string): { type: string; tool_state: object } {
+export function convertFormat2Input(
+  fields: Record<string, unknown>,
+  step: string,
+): { type: string; tool_state: object } {
   const { type: given, min, max, ...state } = fields;
   const badInput = (reason: string) => workflowErrors('bad-step', { step, reason });
   const names: unknown[] = [given ?? 'data'].flat();

@@ -5,11 +5,16 @@
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { stringifyUserYaml } from '../formats/yaml.js';
-import { isInput } from './check.js';
-import { type Connection, ORDER_ONLY, type WorkflowDefinition, type WorkflowStep } from './definition.js';
+import { isInputStepType } from './check.js';
+import {
+  ORDER_ONLY_CONNECTION,
+  type StepConnection,
+  type WorkflowDefinition,
+  type WorkflowStep,
+} from './definition.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';
-import { writeActions } from './ga.js';
-import { inOrder, type Renumbering } from './order.js';
+import { serializePostJobActions } from './ga.js';
+import { type StepRenumbering, sortStepsTopologically } from './order.js';
 
 /**
  * Fields of `rest` that are not copied: Format 2 writes them differently, or they are conversion leftovers that would
@@ -27,7 +32,7 @@ const NOT_COPIED = new Set([
   'runtime_inputs',
 ]);
 
-export function format2Text(definition: WorkflowDefinition): string {
+export function toFormat2Yaml(definition: WorkflowDefinition): string {
   return stringifyUserYaml(toFormat2(definition));
 }
 
@@ -36,13 +41,13 @@ export function toFormat2(definition: WorkflowDefinition): JsonObject {
 }
 
 /** Moves the inputs before the other steps, as Format 2 requires, and renumbers frames and subworkflow connections. */
-function inputsFirst(definition: WorkflowDefinition): { definition: WorkflowDefinition; indexOf: Renumbering } {
+function inputsFirst(definition: WorkflowDefinition): { definition: WorkflowDefinition; indexOf: StepRenumbering } {
   const numbered = definition.steps.map((step, key) => {
     const inner = step.subworkflow && inputsFirst(step.subworkflow);
     return inner ? { key, step: { ...step, subworkflow: inner.definition }, within: inner.indexOf } : { key, step };
   });
-  numbered.sort((a, b) => Number(isInput(b.step.type)) - Number(isInput(a.step.type)));
-  const { indexOf, ...ordered } = inOrder(numbered, definition.comments);
+  numbered.sort((a, b) => Number(isInputStepType(b.step.type)) - Number(isInputStepType(a.step.type)));
+  const { indexOf, ...ordered } = sortStepsTopologically(numbered, definition.comments);
   return { definition: { ...definition, ...ordered }, indexOf };
 }
 
@@ -58,7 +63,7 @@ function writeWorkflow({
 }: WorkflowDefinition): JsonObject {
   // A numeric label cannot be a key, because JavaScript objects move such keys to the front.
   const names = steps.map(({ type, label }, index) =>
-    label && !/^\d+$/.test(label) ? label : `_unlabeled_${isInput(type) ? 'input' : 'step'}_${index}`,
+    label && !/^\d+$/.test(label) ? label : `_unlabeled_${isInputStepType(type) ? 'input' : 'step'}_${index}`,
   );
   const labelled = ({ label }: WorkflowStep, key: string, fields: JsonObject) =>
     label && label !== key ? { label, ...fields } : fields;
@@ -80,13 +85,13 @@ function writeWorkflow({
     ...(report === undefined ? {} : { report: { ...(rest.report as JsonObject | undefined), markdown: report } }),
     inputs: Object.fromEntries(
       named.flatMap(({ step, name: key }) =>
-        isInput(step.type) ? [[key, labelled(step, key, writeInput(step))]] : [],
+        isInputStepType(step.type) ? [[key, labelled(step, key, writeInput(step))]] : [],
       ),
     ),
     outputs: Object.fromEntries(outputs),
     steps: Object.fromEntries(
       named.flatMap(({ step, name: key }) =>
-        isInput(step.type) ? [] : [[key, labelled(step, key, writeStep(step, steps, names))]],
+        isInputStepType(step.type) ? [] : [[key, labelled(step, key, writeStep(step, steps, names))]],
       ),
     ),
     ...(comments.length > 0 ? { comments } : {}),
@@ -94,7 +99,7 @@ function writeWorkflow({
 }
 
 function source({ type }: WorkflowStep, name: string, output: string): string {
-  return isInput(type) || output === ORDER_ONLY ? name : `${name}/${output}`;
+  return isInputStepType(type) || output === ORDER_ONLY_CONNECTION ? name : `${name}/${output}`;
 }
 
 function writeInput({ type, state, annotation, position, uuid }: WorkflowStep): JsonObject {
@@ -112,8 +117,8 @@ function writeInput({ type, state, annotation, position, uuid }: WorkflowStep): 
 }
 
 /** Returns a connection's input name in Format 2, where the name alone must identify a subworkflow's input. */
-function inputName({ subworkflow }: WorkflowStep, { input, inner }: Connection): string {
-  if (inner === undefined) return input === ORDER_ONLY ? '$step' : input;
+function inputName({ subworkflow }: WorkflowStep, { input, inner }: StepConnection): string {
+  if (inner === undefined) return input === ORDER_ONLY_CONNECTION ? '$step' : input;
   return subworkflow?.steps[inner]?.label ?? (input.startsWith(`${inner}:`) ? input : String(inner));
 }
 
@@ -153,7 +158,7 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
       }),
     ),
     ...(Object.keys(out).length > 0 ? { out } : {}),
-    ...(long.length > 0 ? { post_job_actions: writeActions(long) } : {}),
+    ...(long.length > 0 ? { post_job_actions: serializePostJobActions(long) } : {}),
     ...(subworkflow ? { run: writeWorkflow(subworkflow) } : { tool_state: state }),
     ...(when === undefined ? {} : { when }),
     ...(position ? { position } : {}),

@@ -6,15 +6,15 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { checkJsonValue } from '../../protocol/runtime/input/json.js';
-import { Budget } from '../../protocol/runtime/input/limits.js';
-import { check } from '../../protocol/runtime/text/schema-words.js';
-import { badStep } from './check.js';
-import { ORDER_ONLY } from './definition.js';
+import { InputBudget } from '../../protocol/runtime/input/limits.js';
+import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
+import { createBadStepError } from './check.js';
+import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';
-import { inputFields, isInputType } from './format2-inputs.js';
-import { readState } from './ga.js';
-import { setValue } from './step-defaults.js';
+import { convertFormat2Input, isInputType } from './format2-inputs.js';
+import { parseStepToolState } from './ga.js';
+import { setStepValueAtPath } from './step-defaults.js';
 
 interface Fields {
   [name: string]: unknown;
@@ -28,7 +28,7 @@ type StepIndices = ReadonlyMap<string, number>;
 /** The named workflows in a `$graph` that steps can use as subworkflows, and the size budget charged for each use. */
 interface Graph {
   named: ReadonlyMap<string, Fields>;
-  budget: Budget;
+  budget: InputBudget;
 }
 
 const sourceNames = z.array(z.union([z.string(), z.number().transform(String)]));
@@ -44,7 +44,7 @@ export function isFormat2(given: unknown): given is Fields {
  * Converts a Format 2 workflow to .ga format.
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`, `input/over-limit`
  */
-export function fromFormat2(given: Fields, budget = new Budget('workflow', 'The workflow')): object {
+export function convertFormat2ToGa(given: Fields, budget = new InputBudget('workflow', 'The workflow')): object {
   checkJsonValue(given, budget);
   if (!Array.isArray(given.$graph)) return workflow(given, { named: new Map(), budget }, 0);
   const named = new Map(given.$graph.filter(isObject).map((one) => [scalarText(one.id ?? ''), one]));
@@ -80,7 +80,7 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
     const marked = written[id] as { workflow_outputs?: object[] };
     marked.workflow_outputs ??= [];
     if (!Array.isArray(marked.workflow_outputs))
-      throw badStep(id, undefined, 'has "workflow_outputs" that are not a list');
+      throw createBadStepError(id, undefined, 'has "workflow_outputs" that are not a list');
     const isNamed = key !== undefined && !key.startsWith('_anonymous_output_');
     marked.workflow_outputs.push({ output_name, label: shown ?? (isNamed ? key : undefined), uuid });
   }
@@ -117,7 +117,7 @@ function inputStep(fields: Fields, key: string | undefined, id: number): Fields 
     ...accepted
   } = fields;
   const label = given ?? labelFrom(key);
-  const typed = inputFields({ ...readState(tool_state), ...accepted }, stepName(id, label));
+  const typed = convertFormat2Input({ ...parseStepToolState(tool_state), ...accepted }, stepName(id, label));
   return { id, label, uuid, annotation: textOf(annotation), position, ...typed, ...(defaults ? { in: defaults } : {}) };
 }
 
@@ -153,10 +153,10 @@ function step(
     // Charge the path to the budget, because a nested parameter's path repeats the names of all enclosing sections.
     graph.budget.check('nameLength', input.length);
     graph.budget.spend('characters', input.length);
-    const target = input === '$step' ? ORDER_ONLY : input;
+    const target = input === '$step' ? ORDER_ONLY_CONNECTION : input;
     const known = connections.get(target) ?? [];
     for (const one of sources(source, stepIndices, subject))
-      known.push(target === ORDER_ONLY ? { ...one, output_name: ORDER_ONLY } : one);
+      known.push(target === ORDER_ONLY_CONNECTION ? { ...one, output_name: ORDER_ONLY_CONNECTION } : one);
     connections.set(target, known);
   };
   for (const { key: input = '', fields } of toEntries(stepInputs, 'source')) {
@@ -169,15 +169,15 @@ function step(
     if (fields.default !== undefined) defaults[input] = { default: fields.default };
   }
   for (const [input, source] of Object.entries(isObject(connect) ? connect : {})) link(input, source);
-  const written = readState(tool_state);
+  const written = parseStepToolState(tool_state);
   const linked = written && withLinks(state == null || isObject(state) ? { ...written, ...state } : state, '', link);
   if (!isObject(linked))
     throw workflowErrors('bad-step', { step: subject, reason: 'has a state that is not a mapping' });
   for (const input of Array.isArray(runtime_inputs) ? runtime_inputs : []) {
-    setValue(linked as JsonObject, scalarText(input), { __class__: 'RuntimeValue' });
+    setStepValueAtPath(linked as JsonObject, scalarText(input), { __class__: 'RuntimeValue' });
   }
   for (const input of connections.keys())
-    if (!input.includes('|') && input !== ORDER_ONLY) linked[input] ??= { __class__: 'ConnectedValue' };
+    if (!input.includes('|') && input !== ORDER_ONLY_CONNECTION) linked[input] ??= { __class__: 'ConnectedValue' };
   const common = {
     ...rest,
     id,
@@ -196,7 +196,7 @@ function step(
   };
   if (run == null) return { ...common, type: rest.type ?? 'tool' };
   if (depth >= DEPTH_MAX)
-    throw badStep(id, { label: name === undefined ? undefined : scalarText(name) }, 'is nested too deeply');
+    throw createBadStepError(id, { label: name === undefined ? undefined : scalarText(name) }, 'is nested too deeply');
   const inner = typeof run === 'string' ? graph.named.get(localName(run)) : run;
   if (typeof run === 'string') checkJsonValue(inner, graph.budget);
   if (isObject(inner) && ('@import' in inner || '$import' in inner)) {
@@ -207,7 +207,7 @@ function step(
     return { ...common, type: 'tool', tool_representation: inner };
   if (!isObject(inner)) {
     const reason = `runs "${scalarText(run).slice(0, 200)}", which is not in this file`;
-    throw badStep(id, { label: name === undefined ? undefined : scalarText(name) }, reason);
+    throw createBadStepError(id, { label: name === undefined ? undefined : scalarText(name) }, reason);
   }
   if ((inner.class ?? 'GalaxyWorkflow') !== 'GalaxyWorkflow') {
     const reason = `has the unknown class "${scalarText(inner.class).slice(0, 100)}" under "run"`;
@@ -223,7 +223,7 @@ interface Source {
 
 /** Resolves source references: `step/output`, the legacy `step#output`, or an input's name. */
 function sources(given: unknown, stepIndices: StepIndices, subject: string): Source[] {
-  const named = check(sourceNames, [given].flat());
+  const named = validateWithSchema(sourceNames, [given].flat());
   if (named.problem !== undefined)
     throw workflowErrors('bad-step', { step: subject, reason: 'has a source that is not a step or input name' });
   return named.data.map((text) => {

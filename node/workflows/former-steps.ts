@@ -4,7 +4,7 @@
  */
 
 import type { JsonObject } from '../../protocol/account/entry.js';
-import { currentOutput, currentPath, currentState } from '../toolbox/parameters/former.js';
+import { migrateOutputName, migrateParameterPath, migrateToolState } from '../toolbox/parameters/former.js';
 import { shortToolId } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 
@@ -18,30 +18,30 @@ function toolOf(step: Pick<WorkflowStep, 'tool'> | undefined) {
 }
 
 /** Replaces legacy parameter and output names of bundled tools, changing the definition in place. */
-export function renameFormerNames({ steps }: WorkflowDefinition): void {
+export function migrateLegacyStepNames({ steps }: WorkflowDefinition): void {
   for (const step of steps) {
     const tool = toolOf(step);
-    step.state = currentState(tool, step.state);
+    step.state = migrateToolState(tool, step.state);
     if (step.tool?.standInFor) step.tool.standInFor.state = step.state;
-    for (const one of [...step.outputs, ...step.actions]) one.output = currentOutput(tool, one.output);
+    for (const one of [...step.outputs, ...step.actions]) one.output = migrateOutputName(tool, one.output);
     for (const one of step.connections) {
-      one.input = currentPath(tool, one.input);
+      one.input = migrateParameterPath(tool, one.input);
       const source = steps[one.from.step];
       // An output of a subworkflow that has no label is called `step:name`.
       const [, inner, name = ''] = (source?.subworkflow && /^(\d+):(.+)$/.exec(one.from.output)) || [];
       one.from.output = inner
-        ? `${inner}:${outputName(source?.subworkflow?.steps[Number(inner)], name)}`
-        : outputName(source, one.from.output);
+        ? `${inner}:${getCurrentStepOutputName(source?.subworkflow?.steps[Number(inner)], name)}`
+        : getCurrentStepOutputName(source, one.from.output);
     }
-    if (step.subworkflow) renameFormerNames(step.subworkflow);
+    if (step.subworkflow) migrateLegacyStepNames(step.subworkflow);
   }
 }
 
-export function outputName(step: WorkflowStep | undefined, name: string): string {
-  return currentOutput(toolOf(step), name);
+export function getCurrentStepOutputName(step: WorkflowStep | undefined, name: string): string {
+  return migrateOutputName(toolOf(step), name);
 }
 
 /** Converts the parameters that a request gives for a step from legacy names to current ones. */
-export function requestedOf(step: WorkflowStep, parameters: JsonObject = {}): JsonObject {
-  return currentState(toolOf(step), parameters);
+export function migrateRequestedParams(step: WorkflowStep, parameters: JsonObject = {}): JsonObject {
+  return migrateToolState(toolOf(step), parameters);
 }

@@ -7,9 +7,9 @@ import type { JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import type { FindWorkflow } from './ga.js';
-import { isDataDefault, stepDefaults } from './step-defaults.js';
-import { definitionOf, versionsOf } from './versions.js';
+import type { SubworkflowResolver } from './ga.js';
+import { getStepDefaults, isDataDefault } from './step-defaults.js';
+import { listWorkflowVersions, loadWorkflowDefinition } from './versions.js';
 
 /** Display-only step fields, which are regenerated each time a workflow is opened. */
 const DISPLAY_FIELDS = [
@@ -23,7 +23,7 @@ const DISPLAY_FIELDS = [
 ];
 
 /** Removes display-only fields from the steps sent by the editor. Other input is unchanged. */
-export function withoutShown(given: unknown): unknown {
+export function stripEditorFields(given: unknown): unknown {
   const sent = given as { steps?: unknown } | null;
   if (typeof sent?.steps !== 'object' || sent.steps === null) return given;
   const steps = Object.entries(sent.steps).map(([index, step]) => [
@@ -34,7 +34,7 @@ export function withoutShown(given: unknown): unknown {
 }
 
 /** Restores the fields that the editor neither shows nor returns, taking them from the version that was opened. */
-export function withUnshown(saved: WorkflowDefinition, before: WorkflowDefinition): WorkflowDefinition {
+export function restoreNonEditorFields(saved: WorkflowDefinition, before: WorkflowDefinition): WorkflowDefinition {
   const opened = new Map(before.steps.map((step) => [step.uuid, step]));
   const steps = saved.steps.map((step) => {
     const old = opened.get(step.uuid);
@@ -43,7 +43,7 @@ export function withUnshown(saved: WorkflowDefinition, before: WorkflowDefinitio
     for (const name of old.tool?.id === step.tool?.id ? ['tool_shed_repository', 'tool_representation'] : []) {
       if (old.rest[name]) rest[name] = old.rest[name];
     }
-    const defaults = stepDefaults(old).filter(([, value]) => step.subworkflow || isDataDefault(value));
+    const defaults = getStepDefaults(old).filter(([, value]) => step.subworkflow || isDataDefault(value));
     if (defaults.length > 0) rest.in = Object.fromEntries(defaults.map(([path, value]) => [path, { default: value }]));
     const state = isDataDefault(old.state.default) ? { ...step.state, default: old.state.default } : step.state;
     return { ...step, state, rest: { ...rest, ...step.rest } };
@@ -60,12 +60,12 @@ export function isFromEditor({ steps }: Record<string, unknown>): boolean {
  * Creates a subworkflow resolver for a workflow id, a version id, or the UUID of a subworkflow in the opened version
  * `before`.
  */
-export function findIn(view: AccountView, before?: WorkflowDefinition): FindWorkflow {
+export function createSubworkflowResolver(view: AccountView, before?: WorkflowDefinition): SubworkflowResolver {
   return (id, step) => {
     const inside = before?.steps.find(({ subworkflow }) => subworkflow?.uuid === id)?.subworkflow;
     if (inside) return inside;
     const found = versionFor(view, id);
-    if (found) return definitionOf(view, found);
+    if (found) return loadWorkflowDefinition(view, found);
     throw workflowErrors('bad-step', {
       step,
       reason: `refers to the workflow ${id}, which is not among your workflows`,
@@ -77,18 +77,21 @@ export function findIn(view: AccountView, before?: WorkflowDefinition): FindWork
  * Returns the definition of a workflow version, or of a workflow's latest version.
  * @throws `workflows/not-found`
  */
-export function definitionFor(view: AccountView, id: string): WorkflowDefinition {
-  return definitionOf(view, versionFor(view, id) ?? id);
+export function resolveWorkflowDefinition(view: AccountView, id: string): WorkflowDefinition {
+  return loadWorkflowDefinition(view, versionFor(view, id) ?? id);
 }
 
 /** Returns a workflow's latest version, given the id of the workflow or of any of its versions. */
-export function newestOf(view: AccountView, id: string): { id: string; definition: WorkflowDefinition } | undefined {
-  const newest = versionsOf(view, view.get('workflowVersion', id)?.workflow ?? id).at(-1);
-  return newest && { id: newest.id, definition: definitionOf(view, newest.id) };
+export function getLatestWorkflowVersion(
+  view: AccountView,
+  id: string,
+): { id: string; definition: WorkflowDefinition } | undefined {
+  const newest = listWorkflowVersions(view, view.get('workflowVersion', id)?.workflow ?? id).at(-1);
+  return newest && { id: newest.id, definition: loadWorkflowDefinition(view, newest.id) };
 }
 
 function versionFor(view: AccountView, id: string): string | undefined {
-  return (view.get('workflowVersion', id) ?? versionsOf(view, id).at(-1))?.id;
+  return (view.get('workflowVersion', id) ?? listWorkflowVersions(view, id).at(-1))?.id;
 }
 
 function isEditorStep(step: unknown): step is { [field: string]: unknown } {

@@ -6,25 +6,32 @@
 
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import { parseToFirstIssue } from '../../protocol/runtime/text/schema-words.js';
-import { uuidFrom } from '../formats/uuid.js';
+import { parseToFirstIssue } from '../../protocol/runtime/text/schema-messages.js';
+import { deriveUuidFromText } from '../formats/uuid.js';
 import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
-import { badStep, checkSteps, innerInputs, isInput, nameOfStep, STEPS_MAX } from './check.js';
+import {
+  createBadStepError,
+  formatStepName,
+  getSubworkflowInputs,
+  isInputStepType,
+  validateWorkflowSteps,
+  WORKFLOW_STEPS_MAX,
+} from './check.js';
 import type {
-  Connection,
   PostJobAction,
+  StepConnection,
   StepType,
   WorkflowDefinition,
   WorkflowOutput,
   WorkflowStep,
 } from './definition.js';
-import { ORDER_ONLY } from './definition.js';
+import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { inputState } from './input-state.js';
-import { inOrder, type Renumbering } from './order.js';
-import { isDataDefault, withDefaults } from './step-defaults.js';
+import { normalizeInputStepState } from './input-state.js';
+import { type StepRenumbering, sortStepsTopologically } from './order.js';
+import { applyStepDefaults, isDataDefault } from './step-defaults.js';
 
-export const DEPTH_MAX = 20;
+export const SUBWORKFLOW_DEPTH_MAX = 20;
 /**
  * Maximum length of a supplied UUID when used as a hash seed. It can be any text, and is hashed for each derived UUID.
  */
@@ -116,50 +123,52 @@ const STEP_FIELDS = new Set(Object.keys(stepFields.shape));
 const FIELDS = new Set([...Object.keys(fields.shape), 'a_galaxy_workflow', 'format-version']);
 
 /** Resolves the workflow of a subworkflow step that refers to it by id instead of embedding it. */
-export type FindWorkflow = (id: string, step: string) => WorkflowDefinition;
+export type SubworkflowResolver = (id: string, step: string) => WorkflowDefinition;
 
 /**
  * Parses and validates a workflow in .ga format.
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`
  */
-export function readGa(given: unknown, find?: FindWorkflow): WorkflowDefinition {
+export function parseGaWorkflow(given: unknown, find?: SubworkflowResolver): WorkflowDefinition {
   return readLevel(given, { find, steps: 0, renumbered: new Map() }, 0);
 }
 
 interface ParseContext {
-  find: FindWorkflow | undefined;
+  find: SubworkflowResolver | undefined;
   /** Number of steps read so far, including those of subworkflows. */
   steps: number;
-  renumbered: Map<WorkflowDefinition | undefined, Renumbering>;
+  renumbered: Map<WorkflowDefinition | undefined, StepRenumbering>;
 }
 
 function readLevel(given: unknown, context: ParseContext, depth: number): WorkflowDefinition {
   const parsed = parseToFirstIssue(fields, given);
   if (parsed.issue !== undefined) throw workflowErrors('not-a-workflow', { reason: issueText(parsed.issue) });
   const { name, annotation, tags, comments, report, steps: given_, ...others } = parsed.data;
-  const id = others.uuid ?? uuidFrom(`workflow:${JSON.stringify(given)}`);
+  const id = others.uuid ?? deriveUuidFromText(`workflow:${JSON.stringify(given)}`);
   const entries = Object.entries(given_).sort(([a], [b]) => Number(a) - Number(b));
   const uuids = new Set<string>();
   const keys = new Set<number>();
   const read = entries.map(([place, one], index) => {
     context.steps += 1;
-    if (context.steps > STEPS_MAX) throw badStep(index, getRawLabel(one), `exceeds the limit of ${STEPS_MAX} steps`);
+    if (context.steps > WORKFLOW_STEPS_MAX)
+      throw createBadStepError(index, getRawLabel(one), `exceeds the limit of ${WORKFLOW_STEPS_MAX} steps`);
     const parsed = parseToFirstIssue(stepFields, one);
-    if (parsed.issue !== undefined) throw badStep(index, getRawLabel(one), `is malformed: ${issueText(parsed.issue)}`);
+    if (parsed.issue !== undefined)
+      throw createBadStepError(index, getRawLabel(one), `is malformed: ${issueText(parsed.issue)}`);
     const step = readStep(parsed.data, index, context, depth);
     const key = parsed.data.id ?? Number(place);
-    if (keys.has(key)) throw badStep(index, step, `has the same id as another step (${key})`);
+    if (keys.has(key)) throw createBadStepError(index, step, `has the same id as another step (${key})`);
     keys.add(key);
-    if (uuids.has(step.uuid)) throw badStep(index, step, `has the same UUID as another step (${step.uuid})`);
+    if (uuids.has(step.uuid)) throw createBadStepError(index, step, `has the same UUID as another step (${step.uuid})`);
     for (let n = 0; step.uuid === '' || uuids.has(step.uuid); n += 1)
-      step.uuid = uuidFrom(`step:${id.slice(0, SEED_CHARS_MAX)}:${index}:${n}`);
+      step.uuid = deriveUuidFromText(`step:${id.slice(0, SEED_CHARS_MAX)}:${index}:${n}`);
     uuids.add(step.uuid);
     return { key, step, within: context.renumbered.get(step.subworkflow) };
   });
-  const { steps: ordered, comments: moved, indexOf } = inOrder(read, (comments ?? []) as JsonValue[]);
+  const { steps: ordered, comments: moved, indexOf } = sortStepsTopologically(read, (comments ?? []) as JsonValue[]);
   for (const [index, step] of ordered.entries()) if (step.subworkflow) connectInside(step, step.subworkflow, index);
-  const steps = ordered.map(withDefaults);
-  checkSteps(steps);
+  const steps = ordered.map(applyStepDefaults);
+  validateWorkflowSteps(steps);
   const { markdown: _markdown, ...reportSettings } = (report ?? {}) as JsonObject;
   const definition = {
     name: name?.trim() || 'Unnamed workflow',
@@ -180,17 +189,18 @@ function readLevel(given: unknown, context: ParseContext, depth: number): Workfl
 
 function readStep(given: StepFields, index: number, context: ParseContext, depth: number): WorkflowStep {
   const type = (given.type ?? 'tool') as StepType;
-  if (!STEP_TYPES.includes(type)) throw badStep(index, getRawLabel(given), `has the unknown type "${type}"`);
-  const state = readState(given.tool_state);
-  if (state === undefined) throw badStep(index, getRawLabel(given), 'has a tool_state that is not a JSON object');
+  if (!STEP_TYPES.includes(type)) throw createBadStepError(index, getRawLabel(given), `has the unknown type "${type}"`);
+  const state = parseStepToolState(given.tool_state);
+  if (state === undefined)
+    throw createBadStepError(index, getRawLabel(given), 'has a tool_state that is not a JSON object');
   const step: WorkflowStep = {
     type,
     uuid: given.uuid ?? '',
-    label: given.label || (isInput(type) ? formerLabel(state) : undefined),
+    label: given.label || (isInputStepType(type) ? formerLabel(state) : undefined),
     annotation: given.annotation ?? '',
-    state: inputState(type, state),
+    state: normalizeInputStepState(type, state),
     connections: Object.entries(given.input_connections ?? {}).flatMap(([input, all]) =>
-      (all ?? []).map((one): Connection => {
+      (all ?? []).map((one): StepConnection => {
         const inner = one.input_subworkflow_step_id;
         return { input, from: { step: one.id, output: one.output_name }, ...(inner == null ? {} : { inner }) };
       }),
@@ -199,7 +209,7 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
       ({ output_name, label, uuid }, n): WorkflowOutput => ({
         output: output_name,
         label: label || undefined,
-        uuid: uuid ?? uuidFrom(`output:${given.uuid?.slice(0, SEED_CHARS_MAX) ?? index}:${output_name}:${n}`),
+        uuid: uuid ?? deriveUuidFromText(`output:${given.uuid?.slice(0, SEED_CHARS_MAX) ?? index}:${output_name}:${n}`),
       }),
     ),
     actions: (given.post_job_actions ?? []).map(
@@ -216,7 +226,7 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
   if (type === 'tool') {
     const id = given.tool_id || given.content_id || given.tool_uuid;
     const isWritten = given.rest !== undefined || given.tool_representation !== undefined;
-    if (!id && !isWritten) throw badStep(index, getRawLabel(given), 'does not specify a tool');
+    if (!id && !isWritten) throw createBadStepError(index, getRawLabel(given), 'does not specify a tool');
     step.tool = {
       id: id ?? '',
       version: given.tool_version ?? '',
@@ -224,28 +234,33 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
     };
   }
   if (type === 'subworkflow') {
-    if (depth >= DEPTH_MAX) throw badStep(index, step, `is nested more than ${DEPTH_MAX} subworkflows deep`);
+    if (depth >= SUBWORKFLOW_DEPTH_MAX)
+      throw createBadStepError(index, step, `is nested more than ${SUBWORKFLOW_DEPTH_MAX} subworkflows deep`);
     const id = given.content_id ?? given.tool_id;
     if (given.subworkflow != null) step.subworkflow = readLevel(given.subworkflow, context, depth + 1);
     else if (id && context.find) {
-      step.subworkflow = context.find(id, nameOfStep(index, step));
+      step.subworkflow = context.find(id, formatStepName(index, step));
       // The subworkflow is stored as a copy, so it must pass the step and depth limits that apply when that copy is
       // read.
-      readLevel(writeGa(step.subworkflow), context, depth + 1);
-    } else throw badStep(index, step, 'is a subworkflow step without a workflow');
+      readLevel(serializeGaWorkflow(step.subworkflow), context, depth + 1);
+    } else throw createBadStepError(index, step, 'is a subworkflow step without a workflow');
   }
   return step;
 }
 
 /** Resolves connections to a subworkflow's input steps by name (label, index, or both) where no step id is given. */
 function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, index: number): void {
-  const inputs = innerInputs(subworkflow);
+  const inputs = getSubworkflowInputs(subworkflow);
   for (const connection of step.connections) {
-    if (connection.inner !== undefined || connection.input === ORDER_ONLY) continue;
+    if (connection.inner !== undefined || connection.input === ORDER_ONLY_CONNECTION) continue;
     const inner = inputs.get(connection.input) ?? inputs.get(connection.input.split(':')[0] as string);
     if (inner !== undefined) connection.inner = inner;
     else if (step.when === undefined && connection.input !== 'when') {
-      throw badStep(index, step, `has a connection to "${connection.input}", which is not an input of its subworkflow`);
+      throw createBadStepError(
+        index,
+        step,
+        `has a connection to "${connection.input}", which is not an input of its subworkflow`,
+      );
     }
   }
 }
@@ -254,7 +269,7 @@ function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, inde
  * Parses a step's `tool_state`: an object, its JSON, or empty. Returns undefined for anything else.
  * @throws `json/too-deep`
  */
-export function readState(given: unknown): JsonObject | undefined {
+export function parseStepToolState(given: unknown): JsonObject | undefined {
   if (given == null || given === '' || given === 'null') return {};
   const state = typeof given === 'string' ? parseJson(given) : given;
   if (!isObject(state)) return undefined;
@@ -291,7 +306,7 @@ function formerLabel({ name }: JsonObject): string | undefined {
 }
 
 /** Serialises a workflow in .ga format, including the fields preserved from its import. */
-export function writeGa(definition: WorkflowDefinition): JsonObject {
+export function serializeGaWorkflow(definition: WorkflowDefinition): JsonObject {
   const { name, annotation, tags, uuid, comments, report, rest } = definition;
   return {
     a_galaxy_workflow: 'true',
@@ -320,11 +335,13 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
     name: label ?? subworkflow?.name ?? toolId ?? type,
     outputs: [],
     position,
-    ...(type === 'tool' || step.actions.length > 0 ? { post_job_actions: writeActions(step.actions) } : {}),
+    ...(type === 'tool' || step.actions.length > 0 ? { post_job_actions: serializePostJobActions(step.actions) } : {}),
     ...rest,
     // Galaxy reads the default of a data input only from the `in` field.
-    ...(isInput(type) && isDataDefault(step.state.default) ? { in: { input: { default: step.state.default } } } : {}),
-    ...(subworkflow ? { subworkflow: writeGa(subworkflow) } : {}),
+    ...(isInputStepType(type) && isDataDefault(step.state.default)
+      ? { in: { input: { default: step.state.default } } }
+      : {}),
+    ...(subworkflow ? { subworkflow: serializeGaWorkflow(subworkflow) } : {}),
     tool_id: toolId,
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
     tool_state: JSON.stringify(step.state),
@@ -341,7 +358,7 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
 }
 
 /** Serialises a step's connections. A single connection is written without a list, which every Galaxy version reads. */
-function writeConnections(connections: readonly Connection[]): JsonObject {
+function writeConnections(connections: readonly StepConnection[]): JsonObject {
   const named: { [input: string]: JsonObject[] } = Object.create(null);
   for (const { input, from, inner } of connections) {
     const written = { id: from.step, output_name: from.output };
@@ -353,7 +370,7 @@ function writeConnections(connections: readonly Connection[]): JsonObject {
   );
 }
 
-export function writeActions(actions: readonly PostJobAction[]): JsonObject {
+export function serializePostJobActions(actions: readonly PostJobAction[]): JsonObject {
   const written = new Map<string, JsonObject>();
   for (const [index, { type, output, arguments: given }] of actions.entries()) {
     // An output can have several actions of one type, such as two sets of tags.

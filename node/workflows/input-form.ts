@@ -1,7 +1,7 @@
 /** The forms in which Galaxy's editor configures a workflow input. input-state.ts parses their values. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
-import { choicesText, PARAMETER_TYPES, type ParameterType } from './input-state.js';
+import { formatInputChoices, PARAMETER_TYPES, type ParameterType } from './input-state.js';
 
 const TYPE_LABELS: Record<ParameterType, string> = {
   text: 'Text',
@@ -26,7 +26,7 @@ const COLLECTIONS: [label: string, value: string][] = [
 ];
 
 /** Builds the editor's form for a workflow input step. `extensions` are the datatypes offered as formats. */
-export function inputForm(type: StepType, state: JsonObject, extensions: readonly string[]): JsonObject {
+export function buildInputStepForm(type: StepType, state: JsonObject, extensions: readonly string[]): JsonObject {
   if (type === 'parameter_input') return { title: 'Input parameter', inputs: [definitionField(state)] };
   const shared = [
     yesOrNo('optional', 'Optional', state.optional === true),
@@ -101,7 +101,7 @@ function restrictions(state: JsonObject): JsonObject {
         ? 'onConnections'
         : 'none';
   // Both cases show the same list, so it is retained when the user switches between restrictions and suggestions.
-  const list = choicesText(state.restrictions ?? state.suggestions);
+  const list = formatInputChoices(state.restrictions ?? state.suggestions);
   const help = 'Separate values with commas. Write "value:label" to show a different label for a value.';
   return conditional('restrictions', choice('how', 'Allowed values', how, RESTRICTIONS), [
     ['none', []],

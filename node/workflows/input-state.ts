@@ -9,7 +9,7 @@ export const PARAMETER_TYPES = ['text', 'integer', 'float', 'boolean', 'color', 
 export type ParameterType = (typeof PARAMETER_TYPES)[number];
 
 /** Normalises an input step's state, given either as stored in a file or as sent by the editor's form. */
-export function inputState(type: StepType, state: JsonObject): JsonObject {
+export function normalizeInputStepState(type: StepType, state: JsonObject): JsonObject {
   if (type === 'parameter_input') return parameterState(state);
   if (type !== 'data_input' && type !== 'data_collection_input') return state;
   const { optional, format, tag, ...others } = state;
@@ -81,13 +81,13 @@ function choicesIn(text: JsonValue | undefined): JsonValue[] {
     });
 }
 
-export interface Choice {
+export interface InputChoice {
   value: string;
   label?: string;
 }
 
 /** Normalises an input's stored restrictions or suggestions to values with optional labels. */
-export function listedChoices(choices: JsonValue | undefined): Choice[] {
+export function normalizeInputChoices(choices: JsonValue | undefined): InputChoice[] {
   return listOf(choices).map((one) => {
     const { value, label } = objectOf(one) ?? { value: one };
     return { value: String(value ?? ''), ...(label == null ? {} : { label: String(label) }) };
@@ -95,14 +95,14 @@ export function listedChoices(choices: JsonValue | undefined): Choice[] {
 }
 
 /** Formats choices as the comma-separated `value:label` text that the editor's form shows. */
-export function choicesText(choices: JsonValue | undefined): string {
-  return listedChoices(choices)
+export function formatInputChoices(choices: JsonValue | undefined): string {
+  return normalizeInputChoices(choices)
     .map(({ value, label }) => (label === undefined ? value : `${value}:${label}`))
     .join(',');
 }
 
 /** Converts flat form fields to nested objects: the key `a|b` becomes `{a: {b: …}}`. */
-export function nested(fields: JsonObject): JsonObject {
+export function unflattenFormFields(fields: JsonObject): JsonObject {
   const state: JsonObject = {};
   for (const [path, value] of Object.entries(fields)) {
     const names = path.split('|');

@@ -1,30 +1,30 @@
 /** Finds the tools of a workflow that are not installed on this node, or are substituted by another version. No I/O. */
 import type { Toolbox } from '../toolbox/tool.js';
-import { lineageOf, toolAddress } from '../toolbox/tool-address.js';
+import { parseShedToolId, stripToolIdVersion } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { type StepModelDeps, toolOfStep } from './step-model.js';
+import { resolveStepTool, type StepModelDeps } from './step-model.js';
 
 type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
 
 /** Returns a warning for each tool version that is substituted for the requested one, including in subworkflows. */
-export function replacedVersions({ steps }: WorkflowDefinition, deps: Deps): string[] {
+export function getVersionSubstitutions({ steps }: WorkflowDefinition, deps: Deps): string[] {
   const changes = steps.flatMap((step) => {
-    if (step.subworkflow) return replacedVersions(step.subworkflow, deps);
-    return toolOfStep(step, deps).change ?? [];
+    if (step.subworkflow) return getVersionSubstitutions(step.subworkflow, deps);
+    return resolveStepTool(step, deps).change ?? [];
   });
   return [...new Set(changes)];
 }
 
 /** The id of a step's tool if the node lacks it, or if it is from a Tool Shed and the node lacks that version. */
-export function lackingVersion(
+export function findMissingToolVersion(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
   toolbox: Pick<Toolbox, 'tool'>,
 ): string | undefined {
   if (named === undefined || named.uuid !== undefined) return undefined;
-  const { tool, change } = toolOfStep({ tool: named }, { toolbox, ownTool: () => undefined });
+  const { tool, change } = resolveStepTool({ tool: named }, { toolbox, ownTool: () => undefined });
   const isOfShed = named.id.includes('/repos/');
   if (tool !== undefined && (!isOfShed || change === undefined || tool.bundled)) return undefined;
-  return isOfShed && named.version ? `${lineageOf(named.id)}/${named.version}` : named.id;
+  return isOfShed && named.version ? `${stripToolIdVersion(named.id)}/${named.version}` : named.id;
 }
 
 /** A Tool Shed repository that must be installed, in the form in which Galaxy reports it to administrators. */
@@ -38,7 +38,7 @@ export interface MissingRepository {
 }
 
 /** Groups missing tools by Tool Shed repository. Tools without a Tool Shed id are omitted. */
-export function missingRepositories(
+export function findMissingRepositories(
   given: readonly { name: string; missing: readonly string[] }[],
 ): MissingRepository[] {
   const found = new Map<
@@ -47,12 +47,15 @@ export function missingRepositories(
   >();
   for (const { name, missing } of given) {
     for (const tool of missing) {
-      if (toolAddress(tool) === undefined) continue;
+      if (parseShedToolId(tool) === undefined) continue;
       const [shed = '', , owner = '', repository = ''] = tool.split('/');
       const key = `${shed}/${owner}/${repository}`;
       const one = found.get(key) ?? {
-        ...{ shed: `https://${shed}`, repository, owner },
-        ...{ tools: new Set<string>(), workflows: new Set<string>() },
+        shed: `https://${shed}`,
+        repository,
+        owner,
+        tools: new Set<string>(),
+        workflows: new Set<string>(),
       };
       found.set(key, one);
       one.tools.add(tool);

@@ -3,28 +3,28 @@
  * sorted and keep their order; hand-written or edited ones may not be.
  */
 import type { JsonValue } from '../../protocol/account/entry.js';
-import { badStep } from './check.js';
+import { createBadStepError } from './check.js';
 import type { WorkflowStep } from './definition.js';
 
 /** A step with its original number (`key`), by which connections refer to it. */
-export interface Numbered {
+export interface NumberedStep {
   key: number;
   step: WorkflowStep;
   /** How the steps of this step's subworkflow were renumbered. */
-  within?: Renumbering | undefined;
+  within?: StepRenumbering | undefined;
 }
 
 /** Maps a step's original number to its new index. */
-export type Renumbering = (key: number) => number;
+export type StepRenumbering = (key: number) => number;
 
 /**
  * Sorts steps topologically, and renumbers their connections and the editor's comment frames.
  * @throws `workflows/bad-step` for a cycle or a missing source step
  */
-export function inOrder(
-  given: readonly Numbered[],
+export function sortStepsTopologically(
+  given: readonly NumberedStep[],
   comments: readonly JsonValue[],
-): { steps: WorkflowStep[]; comments: JsonValue[]; indexOf: Renumbering } {
+): { steps: WorkflowStep[]; comments: JsonValue[]; indexOf: StepRenumbering } {
   const known = new Map(given.map((one, place) => [one.key, { ...one, place }]));
   const moved = new Map<number, number | 'visiting'>();
   const steps: WorkflowStep[] = [];
@@ -34,11 +34,15 @@ export function inOrder(
     for (const { input, from } of step.connections) {
       const source = known.get(from.step);
       if (source === undefined) {
-        throw badStep(place, step, `has its input "${input}" connected to step ${from.step + 1}, which does not exist`);
+        throw createBadStepError(
+          place,
+          step,
+          `has its input "${input}" connected to step ${from.step + 1}, which does not exist`,
+        );
       }
       const now = moved.get(from.step);
       if (now === 'visiting')
-        throw badStep(
+        throw createBadStepError(
           place,
           step,
           `has its input "${input}" connected to a step that depends on it, which forms a cycle`,
@@ -69,7 +73,7 @@ export function inOrder(
 /**
  * Renumbers an unlabelled input or output of a subworkflow, whose name contains its step number, as in `3:out_file1`.
  */
-function portName(owner: Numbered | undefined, name: string): string {
+function portName(owner: NumberedStep | undefined, name: string): string {
   const number = /^\d+(?=:|$)/.exec(name)?.[0];
   if (number === undefined || owner?.within === undefined) return name;
   const index = owner.within(Number(number));

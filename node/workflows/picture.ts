@@ -17,7 +17,10 @@ interface Point {
 }
 
 /** Renders a workflow as an SVG image. The callback supplies the title of a step that has no label. */
-export function pictureOf({ name, steps }: WorkflowDefinition, getTitle: (step: WorkflowStep) => string): string {
+export function renderWorkflowSvg(
+  { name, steps }: WorkflowDefinition,
+  getTitle: (step: WorkflowStep) => string,
+): string {
   const points = steps.map(({ position }, index) => parsePosition(position) ?? defaultPosition(index));
   const lines = steps.flatMap(({ connections }, index) =>
     connections.flatMap(({ from }) => {

@@ -3,14 +3,14 @@
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { checkJsonText, checkJsonValue } from '../../protocol/runtime/input/json.js';
-import { Budget } from '../../protocol/runtime/input/limits.js';
+import { InputBudget } from '../../protocol/runtime/input/limits.js';
 import { parseUserYaml } from '../formats/yaml.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { fromFormat2, isFormat2 } from './format2.js';
-import { withoutShown } from './from-editor.js';
-import { DEPTH_MAX, type FindWorkflow, readGa, writeGa } from './ga.js';
+import { convertFormat2ToGa, isFormat2 } from './format2.js';
+import { stripEditorFields } from './from-editor.js';
+import { parseGaWorkflow, SUBWORKFLOW_DEPTH_MAX, type SubworkflowResolver, serializeGaWorkflow } from './ga.js';
 
 const SUBJECT = 'The workflow';
 
@@ -19,25 +19,29 @@ const SUBJECT = 'The workflow';
  * @param budget Size budget charged for the expanded workflow; shared by workflows that are read together
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`, `json/too-deep`, `input/over-limit`
  */
-export function readWorkflow(given: unknown, find?: FindWorkflow, budget = workflowBudget()): WorkflowDefinition {
+export function readWorkflow(
+  given: unknown,
+  find?: SubworkflowResolver,
+  budget = createWorkflowSizeBudget(),
+): WorkflowDefinition {
   const text = typeof given === 'string' ? given : (given as { yaml_content?: unknown } | null)?.yaml_content;
   const value = typeof text === 'string' ? readText(text) : given;
-  const findCounted: FindWorkflow | undefined =
+  const findCounted: SubworkflowResolver | undefined =
     find &&
     ((id, step) => {
       const found = find(id, step);
-      checkJsonValue(writeGa(found), budget);
+      checkJsonValue(serializeGaWorkflow(found), budget);
       return found;
     });
-  if (isFormat2(value)) return readGa(fromFormat2(value, budget), findCounted);
+  if (isFormat2(value)) return parseGaWorkflow(convertFormat2ToGa(value, budget), findCounted);
   rejectUndeclaredFormat2(value);
-  const file = withoutShown(value);
+  const file = stripEditorFields(value);
   checkJsonValue(file, budget);
-  return readGa(withSharedSubworkflows(file, budget), findCounted);
+  return parseGaWorkflow(withSharedSubworkflows(file, budget), findCounted);
 }
 
-export function workflowBudget(): Budget {
-  return new Budget('workflow', SUBJECT);
+export function createWorkflowSizeBudget(): InputBudget {
+  return new InputBudget('workflow', SUBJECT);
 }
 
 /**
@@ -59,13 +63,13 @@ function rejectUndeclaredFormat2(file: unknown): void {
 /**
  * Inlines the subworkflows that a .ga file stores once under `subworkflows` and references as `content_id: "#name"`.
  */
-function withSharedSubworkflows(file: unknown, budget: Budget): unknown {
+function withSharedSubworkflows(file: unknown, budget: InputBudget): unknown {
   if (!isObject(file)) return file;
   const { subworkflows, ...main } = file;
   if (!isObject(subworkflows)) return file;
   const shared = new Map<unknown, unknown>(Object.entries(subworkflows).map(([name, one]) => [`#${name}`, one]));
   const expand = (workflow: unknown, depth: number): unknown => {
-    if (!isObject(workflow) || typeof workflow.steps !== 'object' || depth > DEPTH_MAX) return workflow;
+    if (!isObject(workflow) || typeof workflow.steps !== 'object' || depth > SUBWORKFLOW_DEPTH_MAX) return workflow;
     const steps = Object.entries(workflow.steps ?? {}).map(([key, step]) => {
       if (!isObject(step) || step.type !== 'subworkflow') return [key, step];
       const named = shared.get(step.content_id);
@@ -81,7 +85,7 @@ function readText(text: string): unknown {
   if (text.trim() === '') throw workflowErrors('not-a-workflow', { reason: 'it is empty' });
   try {
     if (!/^\s*[{[]/.test(text)) return parseUserYaml(text, SUBJECT);
-    checkJsonText(text, workflowBudget());
+    checkJsonText(text, createWorkflowSizeBudget());
     return JSON.parse(text);
   } catch (cause) {
     if (isDomainError(cause)) throw cause;

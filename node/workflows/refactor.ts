@@ -1,11 +1,11 @@
 /** Galaxy's workflow refactoring actions. The editor uses them for upgrades, and scripts for other changes. */
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
-import { badStep, nameOfStep } from './check.js';
+import { createBadStepError, formatStepName } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { StepChanges } from './editing/step-changes.js';
+import { StepRefactorer } from './editing/step-changes.js';
 import { workflowErrors } from './errors.js';
-import { inputFields } from './format2-inputs.js';
+import { convertFormat2Input } from './format2-inputs.js';
 import type { StepModelDeps } from './step-model.js';
 
 const position = z.object({ left: z.number(), top: z.number() }).nullish();
@@ -14,7 +14,7 @@ const input = step.and(z.object({ input_name: z.string() }));
 const output = step.and(z.object({ output_name: z.string().nullish() }));
 const state = z.record(z.string(), z.json()).nullish();
 
-export const refactorAction = z.discriminatedUnion('action_type', [
+export const refactorActionSchema = z.discriminatedUnion('action_type', [
   z.object({ action_type: z.literal('update_name'), name: z.string().trim().min(1).max(1024) }),
   z.object({ action_type: z.literal('update_annotation'), annotation: z.string().max(65_535) }),
   z.object({ action_type: z.literal('update_license'), license: z.string().max(255).nullable() }),
@@ -56,7 +56,7 @@ export const refactorAction = z.discriminatedUnion('action_type', [
   z.object({ action_type: z.literal('fill_defaults') }),
   z.object({ action_type: z.literal('remove_unlabeled_workflow_outputs') }),
 ]);
-export type RefactorAction = z.output<typeof refactorAction>;
+export type RefactorAction = z.output<typeof refactorActionSchema>;
 
 export interface RefactorDeps {
   /** Access to the toolbox. If absent, the values and connections of tool steps are not adjusted. */
@@ -77,7 +77,7 @@ export interface RefactorDeps {
  * Applies refactoring actions to a .ga file. The result must be parsed and validated like any other file.
  * @throws `workflows/bad-step`, `workflows/not-found`
  */
-export function refactored(
+export function applyRefactorActions(
   file: JsonObject,
   before: WorkflowDefinition,
   actions: readonly RefactorAction[],
@@ -85,13 +85,13 @@ export function refactored(
 ): JsonObject {
   const steps = Object.values(file.steps as JsonObject) as JsonObject[];
   const done = { ...file };
-  const changes = new StepChanges(deps.tools, steps, deps.count);
+  const changes = new StepRefactorer(deps.tools, steps, deps.count);
   const indexOf = (wanted: z.output<typeof step>): number => {
     const index = 'label' in wanted ? steps.findIndex(({ label }) => label === wanted.label) : wanted.order_index;
     if (steps[index]) return index;
     throw workflowErrors('not-found', {
       what: 'step',
-      id: 'label' in wanted ? wanted.label : nameOfStep(wanted.order_index),
+      id: 'label' in wanted ? wanted.label : formatStepName(wanted.order_index),
     });
   };
   const at = (wanted: z.output<typeof step>) => steps[indexOf(wanted)] as JsonObject;
@@ -126,7 +126,11 @@ export function refactored(
   };
   const addInput = (settings: Record<string, unknown>, label?: string | null, place?: z.output<typeof position>) => {
     const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value != null));
-    add({ ...(inputFields(given, 'the new input') as JsonObject), label: label ?? null, position: place ?? null });
+    add({
+      ...(convertFormat2Input(given, 'the new input') as JsonObject),
+      label: label ?? null,
+      position: place ?? null,
+    });
   };
   const connectNewest = (one: JsonObject, path: string) => {
     one.input_connections = {
@@ -208,7 +212,7 @@ export function refactored(
         const others = known.filter(({ id, output_name }) => id !== from.id || output_name !== from.output_name);
         if (action.action_type === 'disconnect' && others.length === known.length) {
           const index = indexOf(action.input);
-          throw badStep(
+          throw createBadStepError(
             index,
             before.steps[index] as WorkflowStep | undefined,
             `does not have the specified connection at its input "${action.input.input_name}"`,

@@ -6,7 +6,7 @@ import { unescape as percentDecoded } from 'node:querystring';
 import { z } from 'zod';
 import { workflowErrors } from './errors.js';
 
-export const registries = z
+export const workflowRegistriesSchema = z
   .array(
     z.object({
       id: z.string().regex(/^[\w.-]{1,100}$/),
@@ -17,9 +17,9 @@ export const registries = z
     }),
   )
   .max(100);
-export type Registry = z.output<typeof registries>[number];
+export type WorkflowRegistry = z.output<typeof workflowRegistriesSchema>[number];
 
-export const REGISTRIES: Registry[] = [
+export const DEFAULT_WORKFLOW_REGISTRIES: WorkflowRegistry[] = [
   { id: 'dockstore.org', label: 'Dockstore', api: 'https://dockstore.org/api', link: 'https://dockstore.org' },
   { id: 'workflowhub.eu', label: 'WorkflowHub', api: 'https://workflowhub.eu', link: 'https://workflowhub.eu' },
 ];
@@ -28,7 +28,7 @@ export const REGISTRIES: Registry[] = [
  * Finds a registry by its id, or by a legacy short id such as `dockstore`.
  * @throws `workflows/not-found`
  */
-export function registryOf(known: readonly Registry[], id: string): Registry {
+export function getWorkflowRegistry(known: readonly WorkflowRegistry[], id: string): WorkflowRegistry {
   const found = known.find((one) => one.id === id || one.id.split('.')[0] === id);
   if (found === undefined) throw workflowErrors('not-found', { what: 'workflow registry', id });
   return found;
@@ -48,14 +48,14 @@ function toolsUrl(api: string): string {
   return `${api.replace(/\/+$/, '')}${TOOLS_PATH}`;
 }
 
-export function toolUrl({ api }: Pick<Registry, 'api'>, tool: string): string {
+export function buildTrsToolUrl({ api }: Pick<WorkflowRegistry, 'api'>, tool: string): string {
   return `${toolsUrl(api)}/${encodeURIComponent(tool)}`;
 }
 
-export function versionUrl({ api, tool, version }: TrsAddress): string {
+export function buildTrsVersionUrl({ api, tool, version }: TrsAddress): string {
   // Dockstore lists a version with the id `TOOL:NAME`, but finds it only by its name.
   const name = version.startsWith(`${tool}:`) ? version.slice(tool.length + 1) : version;
-  return `${toolUrl({ api }, tool)}${VERSIONS_PATH}${encodeURIComponent(name)}`;
+  return `${buildTrsToolUrl({ api }, tool)}${VERSIONS_PATH}${encodeURIComponent(name)}`;
 }
 
 /**
@@ -78,9 +78,9 @@ export function parseTrsUrl(text: string): TrsAddress | undefined {
 }
 
 /** Returns the URL of the workflow file, given the version's TRS URL in any encoding. */
-export function descriptorUrl(version: string): string {
+export function buildTrsDescriptorUrl(version: string): string {
   const address = parseTrsUrl(version);
-  return `${address ? versionUrl(address) : version.replace(/\/+$/, '')}/GALAXY/descriptor`;
+  return `${address ? buildTrsVersionUrl(address) : version.replace(/\/+$/, '')}/GALAXY/descriptor`;
 }
 
 const SEARCH_FILTER = /(?:^|\s)(name|n|organization|o):(?:'([^']*)'|"([^"]*)"|(\S+))/g;
@@ -88,7 +88,7 @@ const SEARCH_FILTER = /(?:^|\s)(name|n|organization|o):(?:'([^']*)'|"([^"]*)"|(\
 /**
  * Builds a TRS search URL. `name:` and `organization:` terms become filters, and other text is matched in descriptions.
  */
-export function searchUrl({ api }: Registry, text: string): string {
+export function buildTrsSearchUrl({ api }: WorkflowRegistry, text: string): string {
   const query = new URLSearchParams({ toolClass: 'Workflow', descriptorType: 'GALAXY' });
   for (const [, key = '', single, double, bare = ''] of text.matchAll(SEARCH_FILTER)) {
     query.set(key.startsWith('n') ? 'name' : 'organization', single ?? double ?? bare);
@@ -98,7 +98,7 @@ export function searchUrl({ api }: Registry, text: string): string {
   return `${toolsUrl(api)}?${query}`;
 }
 
-export const descriptor = z.looseObject({ content: z.string() });
-export const registered = z.looseObject({
+export const trsDescriptorSchema = z.looseObject({ content: z.string() });
+export const trsToolVersionsSchema = z.looseObject({
   versions: z.array(z.looseObject({ id: z.string(), name: z.string().nullish() })).nullish(),
 });

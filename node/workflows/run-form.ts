@@ -1,30 +1,30 @@
 /** Builds the fields of the client's Run Workflow form: choices from a history, and values to be set at run time. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
-import { inertText } from '../formats/markup/inert-text.js';
+import { escapeActiveMarkup } from '../formats/markup/inert-text.js';
 import type { LoadedParameter } from '../toolbox/loaded.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
-import { ParameterModels } from '../toolbox/parameters/parameter-model.js';
-import { givenOf } from '../toolbox/parameters/parameters.js';
+import { ParameterModelBuilder } from '../toolbox/parameters/parameter-model.js';
+import { indexSubmittedInputs } from '../toolbox/parameters/parameters.js';
 import type { ToolContext, ToolOption } from '../toolbox/tool.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { type Choice, isTrue, listedChoices } from './input-state.js';
+import { type InputChoice, isTrue, normalizeInputChoices } from './input-state.js';
 import { isDataDefault } from './step-defaults.js';
-import { type StepModelDeps, toolOfStep } from './step-model.js';
-import { toolStepForm } from './tool-form.js';
+import { resolveStepTool, type StepModelDeps } from './step-model.js';
+import { buildToolStepForm } from './tool-form.js';
 
 /**
  * Builds the run form of an input step, which has one field named `input`. `choices` override the input's restrictions.
  */
-export function runInput(
+export function buildRunFormInput(
   { steps }: Pick<WorkflowDefinition, 'steps'>,
   index: number,
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolContext },
   formats: readonly string[],
-  choices?: readonly Choice[],
+  choices?: readonly InputChoice[],
 ): JsonObject[] {
   const step = steps[index] as WorkflowStep;
-  const inputs = new ParameterModels(deps).group([parameterOf(step, formats, choices)], givenOf({}));
+  const inputs = new ParameterModelBuilder(deps).group([parameterOf(step, formats, choices)], indexSubmittedInputs({}));
   // The client applies the validators while the user types.
   if (Array.isArray(step.state.validators)) for (const input of inputs) input.validators = step.state.validators;
   return step.type === 'data_collection_input'
@@ -33,17 +33,17 @@ export function runInput(
 }
 
 /** Returns a tool step's form fields by path. For a conditional, only the selected case's fields are included. */
-export type FieldsOf = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
+export type StepFieldLookup = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
 
-export function stepFields(deps: StepModelDeps): FieldsOf {
+export function createStepFieldLookup(deps: StepModelDeps): StepFieldLookup {
   // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
   const context = { ...deps.context, choices: () => [], collections: () => [] };
   const known = new Map<WorkflowStep, Map<string, JsonObject>>();
   return (step) => {
-    const { tool } = toolOfStep(step, deps);
+    const { tool } = resolveStepTool(step, deps);
     const connected = new Set(step.connections.map(({ input }) => input));
     if (tool && !known.has(step))
-      known.set(step, toolStepForm(deps.toolbox, tool, context, step.state, connected).fields);
+      known.set(step, buildToolStepForm(deps.toolbox, tool, context, step.state, connected).fields);
     return known.get(step) ?? new Map();
   };
 }
@@ -52,20 +52,20 @@ export function stepFields(deps: StepModelDeps): FieldsOf {
  * For `restrictOnConnections`: returns the options common to all selects that an input feeds, including in
  * subworkflows. Undefined if the input feeds no select whose options are known before the run.
  */
-export function connectedChoices(
+export function getConnectedSelectOptions(
   { steps }: WorkflowDefinition,
   index: number,
-  fieldsOf: FieldsOf,
-): Choice[] | undefined {
+  fieldsOf: StepFieldLookup,
+): InputChoice[] | undefined {
   const lists = steps.flatMap((step) =>
-    step.connections.flatMap(({ from, input, inner = -1 }): Choice[][] => {
+    step.connections.flatMap(({ from, input, inner = -1 }): InputChoice[][] => {
       if (from.step !== index) return [];
       const { type, options } = fieldsOf(step).get(input) ?? {};
       const own =
         (type === 'select' || type === 'genomebuild') && Array.isArray(options)
           ? (options as [string, string][]).map(([label, value]) => ({ value, label }))
-          : listedChoices(step.subworkflow?.steps[inner]?.state.restrictions);
-      const within = step.subworkflow && connectedChoices(step.subworkflow, inner, fieldsOf);
+          : normalizeInputChoices(step.subworkflow?.steps[inner]?.state.restrictions);
+      const within = step.subworkflow && getConnectedSelectOptions(step.subworkflow, inner, fieldsOf);
       return [...(own.length > 0 ? [own] : []), ...(within ? [within] : [])];
     }),
   );
@@ -76,7 +76,11 @@ export function connectedChoices(
 }
 
 /** Returns the form fields for the runtime values of a subworkflow's tools, named as in a request: `2|lines`. */
-export function runtimeFields({ subworkflow }: WorkflowStep, fieldsOf: FieldsOf, prefix = ''): JsonObject[] {
+export function getSubworkflowRuntimeFields(
+  { subworkflow }: WorkflowStep,
+  fieldsOf: StepFieldLookup,
+  prefix = '',
+): JsonObject[] {
   return (subworkflow?.steps ?? []).flatMap((step, index) => [
     ...[...fieldsOf(step)].flatMap(([path, field]) => {
       const isRuntimeValue =
@@ -86,7 +90,7 @@ export function runtimeFields({ subworkflow }: WorkflowStep, fieldsOf: FieldsOf,
         ? [{ ...field, name: `${prefix}${index}|${path}`, label, value: field.default_value ?? null }]
         : [];
     }),
-    ...runtimeFields(step, fieldsOf, `${prefix}${index}|`),
+    ...getSubworkflowRuntimeFields(step, fieldsOf, `${prefix}${index}|`),
   ]);
 }
 
@@ -102,12 +106,12 @@ function getCollectionStructure({ state: { column_definitions: columns, fields }
 function parameterOf(
   { type, label, state, annotation }: WorkflowStep,
   formats: readonly string[],
-  choices?: readonly Choice[],
+  choices?: readonly InputChoice[],
 ): LoadedParameter {
   const common = {
     name: 'input',
     label: label ?? '',
-    help: inertText(annotation),
+    help: escapeActiveMarkup(annotation),
     optional: state.optional === true || isDataDefault(state.default),
     attributes: (typeof state.tag === 'string' ? { tag: state.tag } : {}) as Record<string, string>,
     spot: { file: 'workflow', line: 1 },
@@ -133,7 +137,7 @@ function parameterOf(
 
 function valueField(
   state: JsonObject,
-  choices: readonly Choice[] | undefined,
+  choices: readonly InputChoice[] | undefined,
 ): Pick<LoadedParameter, 'type' | 'value' | 'options' | 'multiple' | 'min' | 'max'> {
   const value = state.default ?? null;
   const initial = value === null ? {} : { value };
@@ -153,10 +157,10 @@ function valueField(
     case 'color':
       return { type: 'color', ...initial };
     default: {
-      const options = optionsOf(choices ?? listedChoices(state.restrictions), value);
+      const options = optionsOf(choices ?? normalizeInputChoices(state.restrictions), value);
       if (choices || options.length > 0)
         return { type: 'select', options, multiple: state.multiple === true, ...initial };
-      return { type: 'text', options: optionsOf(listedChoices(state.suggestions), value), ...initial };
+      return { type: 'text', options: optionsOf(normalizeInputChoices(state.suggestions), value), ...initial };
     }
   }
 }
@@ -166,7 +170,7 @@ function rangeOf({ validators }: JsonObject): JsonObject {
   return all.find((one) => one?.type === 'in_range') ?? {};
 }
 
-function optionsOf(choices: readonly Choice[], chosen: JsonValue): ToolOption[] {
+function optionsOf(choices: readonly InputChoice[], chosen: JsonValue): ToolOption[] {
   const selected = new Set((Array.isArray(chosen) ? chosen : chosen === null ? [] : [chosen]).map(String));
   return choices.map(({ value, label }) => ({
     value,

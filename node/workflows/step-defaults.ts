@@ -1,7 +1,7 @@
 /** Defaults that a workflow file gives under the `in` of a step. They take precedence over the step's state. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
-import { innerInputs, isInput } from './check.js';
+import { getSubworkflowInputs, isInputStepType } from './check.js';
 import type { WorkflowStep } from './definition.js';
 
 /** Whether a default names data that must be fetched when the workflow is invoked. */
@@ -10,7 +10,7 @@ export function isDataDefault(value: JsonValue | undefined): value is JsonObject
 }
 
 /** Returns a step's default values, each with the path of its parameter. */
-export function stepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, JsonValue][] {
+export function getStepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, JsonValue][] {
   return Object.entries(isObject(rest.in) ? rest.in : {}).flatMap(([path, given]): [string, JsonValue][] =>
     isObject(given) && given.default !== undefined ? [[path, given.default]] : [],
   );
@@ -20,17 +20,17 @@ export function stepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, Jso
  * Moves a step's defaults into its state, so that forms, validation and jobs see the same values. Only a tool's default
  * data stays under `in`, because a tool's state cannot hold it.
  */
-export function withDefaults(step: WorkflowStep): WorkflowStep {
-  const defaults = stepDefaults(step);
+export function applyStepDefaults(step: WorkflowStep): WorkflowStep {
+  const defaults = getStepDefaults(step);
   if (defaults.length === 0) return step;
   const { in: _in, ...rest } = step.rest;
   const withDefault = (input: WorkflowStep, value: JsonValue) => ({
     ...input,
     state: { ...input.state, default: value },
   });
-  if (isInput(step.type)) return withDefault({ ...step, rest }, defaults[0]?.[1] ?? null);
+  if (isInputStepType(step.type)) return withDefault({ ...step, rest }, defaults[0]?.[1] ?? null);
   if (step.subworkflow) {
-    const inputs = innerInputs(step.subworkflow);
+    const inputs = getSubworkflowInputs(step.subworkflow);
     const values = new Map(defaults.map(([name, value]) => [inputs.get(name), value]));
     const steps = step.subworkflow.steps.map((inner, index) =>
       values.has(index) ? withDefault(inner, values.get(index) ?? null) : inner,
@@ -38,17 +38,17 @@ export function withDefaults(step: WorkflowStep): WorkflowStep {
     return { ...step, subworkflow: { ...step.subworkflow, steps } };
   }
   const state = structuredClone(step.state);
-  for (const [path, value] of defaults) if (!isDataDefault(value)) setValue(state, path, value);
+  for (const [path, value] of defaults) if (!isDataDefault(value)) setStepValueAtPath(state, path, value);
   return { ...step, state };
 }
 
 /** Sets a parameter in a nested state. If the state lacks its group, the value is stored under its whole path. */
-export function setValue(state: JsonObject, path: string, value: JsonValue): void {
+export function setStepValueAtPath(state: JsonObject, path: string, value: JsonValue): void {
   const { group, name } = resolvePath(state, path);
   if (name !== '__proto__') group[name] = value;
 }
 
-export function getValue(state: JsonObject, path: string): JsonValue | undefined {
+export function getStepValueAtPath(state: JsonObject, path: string): JsonValue | undefined {
   const { group, name } = resolvePath(state, path);
   return own(group, name);
 }

@@ -7,14 +7,14 @@
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
-import { shortToolId, toolAddress } from '../toolbox/tool-address.js';
-import { isInput } from './check.js';
+import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
+import { isInputStepType } from './check.js';
 import type { StepType, WorkflowDefinition, WorkflowStep } from './definition.js';
-import { resolvedOutputs } from './editing/output-types.js';
-import { inputForm } from './input-form.js';
-import { standIn } from './stand-ins.js';
-import { parameterFinder, unplacedValues } from './step-parameters.js';
-import { type StepInput, toolStepForm } from './tool-form.js';
+import { inferStepOutputTypes } from './editing/output-types.js';
+import { buildInputStepForm } from './input-form.js';
+import { createParameterFinder, findUnmatchedValues } from './step-parameters.js';
+import { findSubstituteTool } from './substitute-tools.js';
+import { buildToolStepForm, type StepInput } from './tool-form.js';
 
 export interface StepModelDeps {
   toolbox: Toolbox;
@@ -65,18 +65,18 @@ const NAMES: Record<Exclude<StepType, 'tool' | 'subworkflow'>, string> = {
 };
 
 /** Returns the display name for a step that has no label. */
-export function titleOf(
+export function getDefaultStepTitle(
   { type, tool, subworkflow }: Pick<WorkflowStep, 'type' | 'tool' | 'subworkflow'>,
   deps: Pick<StepModelDeps, 'toolbox' | 'ownTool'>,
 ): string {
   if (type === 'subworkflow') return subworkflow?.name ?? '';
-  return type === 'tool' ? (toolOfStep({ tool }, deps).tool?.name ?? tool?.id ?? '') : NAMES[type];
+  return type === 'tool' ? (resolveStepTool({ tool }, deps).tool?.name ?? tool?.id ?? '') : NAMES[type];
 }
 
 /** The fields of a workflow step that are needed to build its editor model. */
-export type Described = Pick<WorkflowStep, 'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'>;
+export type StepModelSource = Pick<WorkflowStep, 'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'>;
 
-export function stepModel(step: Described, deps: StepModelDeps): StepModel {
+export function buildStepModel(step: StepModelSource, deps: StepModelDeps): StepModel {
   const { type, subworkflow, state } = step;
   const plain = { tool: undefined, state, form: {}, errors: undefined, changes: [] };
   if (type === 'tool') return toolModel(step, deps);
@@ -95,10 +95,16 @@ export function stepModel(step: Described, deps: StepModelDeps): StepModel {
     return { ...plain, name, form: { title: name, inputs: [] }, inputs: [input], outputs };
   }
   const extensions = deps.datatypes.all().map(({ extension }) => extension);
-  return { ...plain, name, form: inputForm(type, state, extensions), inputs: [], outputs: [inputOutput(step)] };
+  return {
+    ...plain,
+    name,
+    form: buildInputStepForm(type, state, extensions),
+    inputs: [],
+    outputs: [inputOutput(step)],
+  };
 }
 
-function inputOutput({ type, label, state }: Described): StepOutput {
+function inputOutput({ type, label, state }: StepModelSource): StepOutput {
   const optional = state.optional === true;
   if (type === 'parameter_input') {
     const kind = String(state.parameter_type ?? 'text');
@@ -120,34 +126,34 @@ function inputOutput({ type, label, state }: Described): StepOutput {
 /**
  * Resolves a step's tool, which is undefined if not installed. `change` is a warning if another version is substituted.
  */
-export function toolOfStep(
+export function resolveStepTool(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
   { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: StepModelDeps['ownTool'] },
 ): { tool: Tool | undefined; change?: string } {
   if (named === undefined) return { tool: undefined };
   const own = named.uuid === undefined ? undefined : ownTool(named.uuid);
   if (own) return { tool: own };
-  const wanted = named.version || toolAddress(named.id)?.version;
+  const wanted = named.version || parseShedToolId(named.id)?.version;
   const exact = wanted ? toolbox.tool(named.id, wanted) : toolbox.tool(named.id);
   const installed = exact ?? toolbox.tool(named.id);
-  const tool = standIn(named, installed, toolbox) ?? installed;
+  const tool = findSubstituteTool(named, installed, toolbox) ?? installed;
   if (tool === undefined || !wanted || tool === exact || tool.version === wanted) return { tool };
   const change = `${shortToolId(named.id)}: version ${tool.version} is used, because version ${wanted} is not installed on this node.`;
   return { tool, change };
 }
 
-function toolModel(step: Described, deps: StepModelDeps): StepModel {
-  const { tool, change } = toolOfStep(step, deps);
+function toolModel(step: StepModelSource, deps: StepModelDeps): StepModel {
+  const { tool, change } = resolveStepTool(step, deps);
   if (tool === undefined) {
     const id = step.tool?.id ?? '';
     const errors = 'Tool is not installed';
     return { name: id, tool, state: step.state, form: {}, inputs: [], outputs: [], errors, changes: [] };
   }
   const connected = new Set(step.connections.map(({ input }) => input));
-  const { form, state, inputs } = toolStepForm(deps.toolbox, tool, deps.context, step.state, connected);
+  const { form, state, inputs } = buildToolStepForm(deps.toolbox, tool, deps.context, step.state, connected);
   const outputs = toolOutputs(tool, state, deps);
   // Saving from the editor drops the values that this tool version lacks, so warn the user first.
-  const lost = change ? unplacedValues(step.state, parameterFinder(tool.inputs, step.state)) : [];
+  const lost = change ? findUnmatchedValues(step.state, createParameterFinder(tool.inputs, step.state)) : [];
   const warning =
     lost.length > 0
       ? ` The installed version has no parameter for these stored values: ${lost.slice(0, 100).join(', ')}.`
@@ -189,9 +195,9 @@ function nestedModel(
   { name, steps }: WorkflowDefinition,
   deps: StepModelDeps,
 ): Pick<StepModel, 'name' | 'inputs' | 'outputs' | 'errors' | 'changes' | 'form'> {
-  const models = steps.map((step) => stepModel(step, deps));
+  const models = steps.map((step) => buildStepModel(step, deps));
   const inputs = steps.flatMap((step, index): SubworkflowInput[] => {
-    if (!isInput(step.type)) return [];
+    if (!isInputStepType(step.type)) return [];
     const named = step.label ?? `${index}:${models[index]?.name}`;
     const [output] = models[index]?.outputs ?? [];
     const common = {
@@ -206,7 +212,7 @@ function nestedModel(
     if (step.type === 'data_input') return [{ ...common, input_type: 'dataset' }];
     return [{ ...common, input_type: 'dataset_collection', collection_type: output?.collection_type ?? 'list' }];
   });
-  const resolved = resolvedOutputs(steps, models);
+  const resolved = inferStepOutputTypes(steps, models);
   const outputs = steps.flatMap((step, index) =>
     step.outputs.flatMap(({ output, label }) => {
       const found = resolved[index]?.find((one) => one.name === output);
@@ -225,14 +231,15 @@ function nestedModel(
 }
 
 /** Returns the tools that a workflow or its subworkflows need and that are not installed on this node. */
-export function missingTools(
+export function findMissingWorkflowTools(
   { steps }: WorkflowDefinition,
   deps: Pick<StepModelDeps, 'toolbox' | 'ownTool'>,
 ): { id: string; version: string }[] {
   const missing = new Map<string, { id: string; version: string }>();
   for (const { tool, subworkflow, ...step } of steps) {
-    for (const one of subworkflow ? missingTools(subworkflow, deps) : []) missing.set(JSON.stringify(one), one);
-    if (step.type !== 'tool' || tool === undefined || toolOfStep({ tool }, deps).tool) continue;
+    for (const one of subworkflow ? findMissingWorkflowTools(subworkflow, deps) : [])
+      missing.set(JSON.stringify(one), one);
+    if (step.type !== 'tool' || tool === undefined || resolveStepTool({ tool }, deps).tool) continue;
     const one = { id: tool.id || (tool.uuid ?? ''), version: tool.version };
     missing.set(JSON.stringify(one), one);
   }

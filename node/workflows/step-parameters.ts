@@ -3,10 +3,16 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { LoadedParameter } from '../toolbox/loaded.js';
 import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
-import { checkValue } from '../toolbox/parameters/parameter-value.js';
-import { chosenCase, type Given, givenOf, inside, lookUp } from '../toolbox/parameters/parameters.js';
+import { checkParameterValue } from '../toolbox/parameters/parameter-value.js';
+import {
+  findActiveCaseIndex,
+  getSubmittedGroup,
+  getSubmittedValue,
+  indexSubmittedInputs,
+  type SubmittedInputs,
+} from '../toolbox/parameters/parameters.js';
 import type { ToolParameter } from '../toolbox/tool.js';
-import { ORDER_ONLY, type WorkflowStep } from './definition.js';
+import { ORDER_ONLY_CONNECTION, type WorkflowStep } from './definition.js';
 
 /** Matches the bookkeeping keys that Galaxy stores among a step's parameters. */
 const BOOKKEEPING =
@@ -28,12 +34,16 @@ export type ParameterFinder = (path: string) => ToolParameter[];
  * Creates a lookup of tool parameters by path. It follows the case that `state` selects in each conditional. If the
  * selection is unknown it searches all cases, so it can return several parameters.
  */
-export function parameterFinder(inputs: readonly ToolParameter[], state?: JsonObject): ParameterFinder {
-  const given = state && givenOf(state);
+export function createParameterFinder(inputs: readonly ToolParameter[], state?: JsonObject): ParameterFinder {
+  const given = state && indexSubmittedInputs(state);
   return (path) => find(inputs, path.split('|'), given);
 }
 
-function find(inputs: readonly ToolParameter[], names: readonly string[], given: Given | undefined): ToolParameter[] {
+function find(
+  inputs: readonly ToolParameter[],
+  names: readonly string[],
+  given: SubmittedInputs | undefined,
+): ToolParameter[] {
   const [name = '', ...rest] = names;
   const [, repeat, index] = /^(.+)_(\d{1,4})$/.exec(name) ?? [];
   return inputs.flatMap((parameter) => {
@@ -41,18 +51,18 @@ function find(inputs: readonly ToolParameter[], names: readonly string[], given:
     if (parameter.name !== name && !isInstance) return [];
     if (rest.length === 0) return [parameter];
     if (parameter.type === 'repeat' && !isInstance) return [];
-    const stored = decoded(given && lookUp(given, parameter.name));
-    const inner = given && inside(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
+    const stored = decoded(given && getSubmittedValue(given, parameter.name));
+    const inner = given && getSubmittedGroup(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
     return find(childrenOf(parameter, inner), rest, inner);
   });
 }
 
-function childrenOf(group: ToolParameter, given: Given | undefined): ToolParameter[] {
+function childrenOf(group: ToolParameter, given: SubmittedInputs | undefined): ToolParameter[] {
   const { test, cases = [], inputs = [] } = group;
   if (test === undefined) return inputs;
-  const checked = given && checkValue(test as LoadedParameter, lookUp(given, test.name));
+  const checked = given && checkParameterValue(test as LoadedParameter, getSubmittedValue(given, test.name));
   if (checked === undefined || 'wrong' in checked) return [test, ...cases.flatMap((one) => one.inputs)];
-  return [test, ...(cases[chosenCase(group as LoadedParameter, checked.value) ?? -1]?.inputs ?? [])];
+  return [test, ...(cases[findActiveCaseIndex(group as LoadedParameter, checked.value) ?? -1]?.inputs ?? [])];
 }
 
 /** Decodes a parameter group that an old file stored as JSON text. */
@@ -61,42 +71,42 @@ function decoded(value: JsonValue | undefined): JsonValue | undefined {
 }
 
 /** Returns the paths of the non-empty values that match no tool parameter. */
-export function unplacedValues(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
+export function findUnmatchedValues(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
   return Object.entries(values).flatMap(([name, value]) => {
     const path = prefix + name;
     if (BOOKKEEPING.test(path) || isEmptyValue(value)) return [];
     if (finder(path).some(({ type }) => !['section', 'repeat', 'conditional'].includes(type))) return [];
     const group = decoded(value);
-    if (isObject(group)) return unplacedValues(group, finder, `${path}|`);
+    if (isObject(group)) return findUnmatchedValues(group, finder, `${path}|`);
     if (!Array.isArray(group) || !group.every(isObject)) return [path];
-    return group.flatMap((instance, index) => unplacedValues(instance, finder, `${path}_${index}|`));
+    return group.flatMap((instance, index) => findUnmatchedValues(instance, finder, `${path}_${index}|`));
   });
 }
 
 /** True for a connection that feeds the step's condition or only orders the steps. */
 export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
-  if (path === ORDER_ONLY || path === 'when' || mentions(when, path)) return true;
+  if (path === ORDER_ONLY_CONNECTION || path === 'when' || containsWholeWord(when, path)) return true;
   if (when === undefined || path.includes('|')) return false;
   // An input can only be ruled out if the condition names its inputs literally, because JavaScript can compute a name.
-  return !mentions(when, 'inputs') || /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when);
+  return !containsWholeWord(when, 'inputs') || /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when);
 }
 
 /**
  * Returns the input name from a condition of the simple form `$(inputs.name)`. An old version of Galaxy's editor wrote
  * braces.
  */
-export function conditionInput(when: string): string | undefined {
+export function getConditionInputName(when: string): string | undefined {
   return /^\s*\$[({]inputs\.([A-Za-z_]\w*)[)}]\s*$/.exec(when)?.[1];
 }
 
 /** Whether an expression contains the name as a whole word. */
-export function mentions(expression: string | undefined, name: string): boolean {
+export function containsWholeWord(expression: string | undefined, name: string): boolean {
   const pieces = expression?.split(name) ?? [];
   return pieces.some((after, at) => at > 0 && !/\w/.test(`${pieces[at - 1]?.slice(-1)}${after.slice(0, 1)}`));
 }
 
 /** Returns the connected inputs that match no tool parameter and are not used by the step's condition. */
-export function unplacedConnections(
+export function findUnmatchedConnections(
   step: Pick<WorkflowStep, 'connections' | 'when'>,
   finder: ParameterFinder,
 ): string[] {

@@ -4,10 +4,10 @@
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
-import { nestedState } from '../toolbox/parameters/parameter-model.js';
+import { buildNestedFormState } from '../toolbox/parameters/parameter-model.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
 
-export type Placeholder = 'ConnectedValue' | 'RuntimeValue';
+export type StepValuePlaceholder = 'ConnectedValue' | 'RuntimeValue';
 
 /**
  * A connectable step input, in the format of Galaxy's editor. A type alias, because interfaces are not assignable to
@@ -39,18 +39,18 @@ export interface ToolStepForm {
  * Builds a tool step's form and state. `given` may be nested or flat; `connected` has the paths of the connected
  * parameters.
  */
-export function toolStepForm(
+export function buildToolStepForm(
   toolbox: Pick<Toolbox, 'form'>,
   tool: Tool,
   context: ToolContext,
   given: JsonObject,
   connected: ReadonlySet<string> = new Set(),
 ): ToolStepForm {
-  const open = new Map<string, Placeholder>();
+  const open = new Map<string, StepValuePlaceholder>();
   const form = toolbox.form(tool, context, withoutPlaceholders(given, open, ''));
   const inputs: StepInput[] = [];
   const fields = new Map<string, JsonObject>();
-  const state = nestedState(form.inputs as JsonObject[], (model, path): JsonValue => {
+  const state = buildNestedFormState(form.inputs as JsonObject[], (model, path): JsonValue => {
     fields.set(path, model);
     const input = inputOf(model, path);
     const isData = input.input_type !== 'parameter';
@@ -80,7 +80,7 @@ function inputOf(model: JsonObject, name: string): StepInput {
 }
 
 /** Replaces connected and runtime placeholders with null. Removing them could make a repeat instance disappear. */
-function withoutPlaceholders(state: JsonObject, found: Map<string, Placeholder>, prefix: string): JsonObject {
+function withoutPlaceholders(state: JsonObject, found: Map<string, StepValuePlaceholder>, prefix: string): JsonObject {
   const clean = (value: JsonValue, path: string): JsonValue => {
     const kind = placeholderIn(value);
     if (kind !== undefined) {
@@ -95,7 +95,7 @@ function withoutPlaceholders(state: JsonObject, found: Map<string, Placeholder>,
   return Object.fromEntries(Object.entries(state).map(([name, value]) => [name, clean(value, `${prefix}${name}`)]));
 }
 
-function placeholderIn(value: JsonValue | undefined): Placeholder | undefined {
+function placeholderIn(value: JsonValue | undefined): StepValuePlaceholder | undefined {
   const kind = isObject(value) ? value.__class__ : undefined;
   return kind === 'ConnectedValue' || kind === 'RuntimeValue' ? kind : undefined;
 }

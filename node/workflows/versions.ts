@@ -4,19 +4,19 @@
  */
 
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { Draft } from '../../protocol/account/entry.js';
+import type { DraftEntry } from '../../protocol/account/entry.js';
 import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { renameFormerNames } from './former-steps.js';
-import { readGa, writeGa } from './ga.js';
-import { markStandIns, standInPositions } from './stand-ins.js';
+import { migrateLegacyStepNames } from './former-steps.js';
+import { parseGaWorkflow, serializeGaWorkflow } from './ga.js';
+import { getSubstitutedStepIndices, markToolSubstitutions } from './substitute-tools.js';
 
 /** Maximum size of a workflow as JSON. A typical step takes about 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
 const PART_CHARS = 32_768;
-export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+export const WORKFLOW_UUID_PATTERN = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 const definitionCache = new WeakMap<object, WorkflowDefinition>();
 
@@ -24,18 +24,18 @@ const definitionCache = new WeakMap<object, WorkflowDefinition>();
  * Decompresses and parses a stored workflow version, caching the result.
  * @throws `workflows/not-found`
  */
-export function definitionOf(view: AccountView, version: string): WorkflowDefinition {
+export function loadWorkflowDefinition(view: AccountView, version: string): WorkflowDefinition {
   const record = view.get('workflowVersion', version);
   const parts = record?.definition;
-  if (record === undefined || !isWhole(record) || parts === undefined) {
+  if (record === undefined || !hasAllDefinitionParts(record) || parts === undefined) {
     throw workflowErrors('not-found', { what: 'workflow version', id: version });
   }
   const known = definitionCache.get(parts);
   if (known) return known;
   const bytes = gunzipSync(Buffer.from(parts.join(''), 'base64'), { maxOutputLength: WORKFLOW_BYTES_MAX });
-  const definition = readGa(JSON.parse(bytes.toString('utf8')));
-  markStandIns(definition, record.standIns);
-  renameFormerNames(definition);
+  const definition = parseGaWorkflow(JSON.parse(bytes.toString('utf8')));
+  markToolSubstitutions(definition, record.standIns);
+  migrateLegacyStepNames(definition);
   definitionCache.set(parts, definition);
   return definition;
 }
@@ -45,8 +45,8 @@ export function definitionOf(view: AccountView, version: string): WorkflowDefini
  * lacks them.
  * @throws `workflows/not-found`
  */
-export function uuidsOf(view: AccountView, { id, uuids }: WorkflowVersionRecord): readonly string[] {
-  return uuids ?? uuidsIn(definitionOf(view, id));
+export function getWorkflowVersionUuids(view: AccountView, { id, uuids }: WorkflowVersionRecord): readonly string[] {
+  return uuids ?? uuidsIn(loadWorkflowDefinition(view, id));
 }
 
 function uuidsIn({ uuid, steps }: WorkflowDefinition): string[] {
@@ -56,14 +56,14 @@ function uuidsIn({ uuid, steps }: WorkflowDefinition): string[] {
 /**
  * Returns a workflow's versions, oldest first, so the index is the version number. Omits versions with missing parts.
  */
-export function versionsOf(view: AccountView, workflow: string): WorkflowVersionRecord[] {
-  return [...view.list('workflowVersion')].filter((one) => one.workflow === workflow && isWhole(one));
+export function listWorkflowVersions(view: AccountView, workflow: string): WorkflowVersionRecord[] {
+  return [...view.list('workflowVersion')].filter((one) => one.workflow === workflow && hasAllDefinitionParts(one));
 }
 
-export function versionsByWorkflow(view: AccountView): Map<string, WorkflowVersionRecord[]> {
+export function groupVersionsByWorkflow(view: AccountView): Map<string, WorkflowVersionRecord[]> {
   const found = new Map<string, WorkflowVersionRecord[]>();
   for (const one of view.list('workflowVersion')) {
-    if (!isWhole(one)) continue;
+    if (!hasAllDefinitionParts(one)) continue;
     const known = found.get(one.workflow);
     if (known) known.push(one);
     else found.set(one.workflow, [one]);
@@ -72,9 +72,9 @@ export function versionsByWorkflow(view: AccountView): Map<string, WorkflowVersi
 }
 
 /** Returns the id of each workflow's latest version, by workflow id. */
-export function newestVersions(view: AccountView): ReadonlyMap<string, string> {
+export function getLatestVersionIds(view: AccountView): ReadonlyMap<string, string> {
   const newest = new Map<string, string>();
-  for (const one of view.list('workflowVersion')) if (isWhole(one)) newest.set(one.workflow, one.id);
+  for (const one of view.list('workflowVersion')) if (hasAllDefinitionParts(one)) newest.set(one.workflow, one.id);
   return newest;
 }
 
@@ -82,12 +82,12 @@ export function newestVersions(view: AccountView): ReadonlyMap<string, string> {
  * Builds the log entries that store a new workflow version.
  * @throws `workflows/too-large`
  */
-export function draftsOfVersion(
+export function buildWorkflowVersionDrafts(
   { id, workflow, createdAt }: { id: string; workflow: string; createdAt: number },
   definition: WorkflowDefinition,
   previous?: WorkflowDefinition,
-): Draft[] {
-  const json = Buffer.from(JSON.stringify(writeGa(definition)), 'utf8');
+): DraftEntry[] {
+  const json = Buffer.from(JSON.stringify(serializeGaWorkflow(definition)), 'utf8');
   if (json.length > WORKFLOW_BYTES_MAX) {
     throw workflowErrors('too-large', { bytes: json.length, max: WORKFLOW_BYTES_MAX });
   }
@@ -96,7 +96,7 @@ export function draftsOfVersion(
     compressed.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
   );
   const uuids = uuidsIn(definition);
-  const isNamed = uuids.length <= WORKFLOW_UUIDS_MAX && uuids.every((uuid) => UUID.test(uuid));
+  const isNamed = uuids.length <= WORKFLOW_UUIDS_MAX && uuids.every((uuid) => WORKFLOW_UUID_PATTERN.test(uuid));
   return [
     ...parts.map((one, part) => ({
       type: 'workflow.definition',
@@ -110,13 +110,13 @@ export function draftsOfVersion(
         createdAt,
         steps: definition.steps.length,
         parts: parts.length,
-        standIns: standInPositions(definition, previous),
+        standIns: getSubstitutedStepIndices(definition, previous),
         ...(isNamed ? { uuids } : {}),
       },
     },
   ];
 }
 
-export function isWhole({ definition, parts }: WorkflowVersionRecord): boolean {
+export function hasAllDefinitionParts({ definition, parts }: WorkflowVersionRecord): boolean {
   return (definition?.length ?? 0) >= parts;
 }

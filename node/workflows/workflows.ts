@@ -5,19 +5,27 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { EntryPayload } from '../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView, WorkflowRecord, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { tagText } from '../data/datasets/tag-text.js';
-import type { Owned } from '../data/sharing/owners.js';
-import { ShownThings, type ShownThingsDeps } from '../data/sharing/shareables.js';
-import { uuidFrom } from '../formats/uuid.js';
+import { normalizeTag } from '../data/datasets/tag-text.js';
+import type { RecordWithOwner } from '../data/sharing/owners.js';
+import { ShareableItems, type ShareableItemsDeps } from '../data/sharing/shareables.js';
+import { deriveUuidFromText } from '../formats/uuid.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { writeGa } from './ga.js';
-import { definitionOf, draftsOfVersion, isWhole, UUID, uuidsOf, versionsByWorkflow, versionsOf } from './versions.js';
+import { serializeGaWorkflow } from './ga.js';
+import {
+  buildWorkflowVersionDrafts,
+  getWorkflowVersionUuids,
+  groupVersionsByWorkflow,
+  hasAllDefinitionParts,
+  listWorkflowVersions,
+  loadWorkflowDefinition,
+  WORKFLOW_UUID_PATTERN,
+} from './versions.js';
 
-export interface WorkflowsDeps extends ShownThingsDeps {
+export interface WorkflowsDeps extends ShareableItemsDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
@@ -31,17 +39,17 @@ export interface Workflow {
 export type WorkflowChange = Omit<EntryPayload<'workflow.updated'>, 'id'>;
 
 type NewWorkflow = Pick<WorkflowChange, 'published' | 'importable' | 'hidden'> & { source?: string | undefined };
-type Version = Parameters<typeof draftsOfVersion>[0];
+type Version = Parameters<typeof buildWorkflowVersionDrafts>[0];
 
 const WORKFLOWS_MAX = 10_000;
 const VERSIONS_MAX = 5_000;
 
 export class Workflows {
   /** Sharing and access checks for workflows. */
-  readonly shown: ShownThings<'workflow'>;
+  readonly shown: ShareableItems<'workflow'>;
 
   constructor(private readonly deps: WorkflowsDeps) {
-    this.shown = new ShownThings(deps, 'workflow', {
+    this.shown = new ShareableItems(deps, 'workflow', {
       notFound: (id) => workflowErrors('not-found', { what: 'workflow', id }),
       notAccessible: () => workflowErrors('not-accessible'),
       notOwner: () => workflowErrors('not-owner'),
@@ -52,12 +60,12 @@ export class Workflows {
 
   /** Generates a UUID for a workflow that has none. */
   newUuid(): string {
-    return uuidFrom(`workflow:${this.deps.ids.next()}`);
+    return deriveUuidFromText(`workflow:${this.deps.ids.next()}`);
   }
 
   /** Lists the account's workflows, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): Workflow[] {
-    const versions = versionsByWorkflow(view);
+    const versions = groupVersionsByWorkflow(view);
     return [...view.list('workflow')].flatMap((record) => {
       const own = versions.get(record.id);
       return own && (ids?.has(record.id) ?? true) ? [{ record, versions: own }] : [];
@@ -70,7 +78,7 @@ export class Workflows {
    */
   get(view: AccountView, id: string): Workflow {
     const record = view.get('workflow', id);
-    const versions = record ? versionsOf(view, id) : [];
+    const versions = record ? listWorkflowVersions(view, id) : [];
     if (record === undefined || versions.length === 0) throw workflowErrors('not-found', { what: 'workflow', id });
     return { record, versions };
   }
@@ -80,11 +88,11 @@ export class Workflows {
    */
   idOf(view: AccountView | undefined, named: string): string {
     if (view === undefined) return named;
-    if (!UUID.test(named)) return view.get('workflowVersion', named)?.workflow ?? named;
+    if (!WORKFLOW_UUID_PATTERN.test(named)) return view.get('workflowVersion', named)?.workflow ?? named;
     const all = this.list(view);
     const uuid = named.toLowerCase();
     const has = (fits: (uuids: readonly string[]) => boolean) =>
-      all.find(({ versions }) => versions.some((one) => fits(uuidsOf(view, one))));
+      all.find(({ versions }) => versions.some((one) => fits(getWorkflowVersionUuids(view, one))));
     const found = has(([own]) => own === uuid) ?? has((uuids) => uuids.includes(uuid));
     if (found === undefined) throw workflowErrors('not-found', { what: 'workflow', id: named });
     return found.record.id;
@@ -92,12 +100,12 @@ export class Workflows {
 
   /** Finds a subworkflow of the workflow `id` by its UUID. */
   inner(view: AccountView, id: string, uuid: string): WorkflowDefinition | undefined {
-    if (!UUID.test(uuid)) return undefined;
+    if (!WORKFLOW_UUID_PATTERN.test(uuid)) return undefined;
     const sought = uuid.toLowerCase();
-    const named = this.get(view, id).versions.filter((one) => uuidsOf(view, one).includes(sought));
+    const named = this.get(view, id).versions.filter((one) => getWorkflowVersionUuids(view, one).includes(sought));
     const newest = named.at(-1);
-    if (newest === undefined || named.some((one) => uuidsOf(view, one)[0] === sought)) return undefined;
-    return findSubworkflow(definitionOf(view, newest.id), sought);
+    if (newest === undefined || named.some((one) => getWorkflowVersionUuids(view, one)[0] === sought)) return undefined;
+    return findSubworkflow(loadWorkflowDefinition(view, newest.id), sought);
   }
 
   /**
@@ -110,7 +118,7 @@ export class Workflows {
     const chosen = versions[number];
     if (chosen === undefined)
       throw workflowErrors('not-found', { what: 'version of that workflow', id: String(number) });
-    const definition = definitionOf(view, chosen.id);
+    const definition = loadWorkflowDefinition(view, chosen.id);
     return {
       version: number,
       definition: {
@@ -136,14 +144,14 @@ export class Workflows {
    * Finds a stored version identical to the definition, or returns the drafts that create it as a new workflow.
    * @throws The same errors as `create`
    */
-  kept(now: AccountView, definition: WorkflowDefinition): { workflow: string; version: string; drafts: Draft[] } {
+  kept(now: AccountView, definition: WorkflowDefinition): { workflow: string; version: string; drafts: DraftEntry[] } {
     const uuid = definition.uuid.toLowerCase();
-    const wanted = writeGa(definition);
+    const wanted = serializeGaWorkflow(definition);
     for (const one of now.list('workflowVersion')) {
-      if (one.uuids?.[0] !== uuid || !isWhole(one)) continue;
+      if (one.uuids?.[0] !== uuid || !hasAllDefinitionParts(one)) continue;
       const record = now.get('workflow', one.workflow);
       if (record === undefined || record.deleted) continue;
-      if (isDeepStrictEqual(writeGa(definitionOf(now, one.id)), wanted)) {
+      if (isDeepStrictEqual(serializeGaWorkflow(loadWorkflowDefinition(now, one.id)), wanted)) {
         return { workflow: one.workflow, version: one.id, drafts: [] };
       }
     }
@@ -155,7 +163,12 @@ export class Workflows {
     return { id: this.deps.ids.next(), workflow, createdAt: this.deps.clock.now() };
   }
 
-  private creation(now: AccountView, version: Version, definition: WorkflowDefinition, given: NewWorkflow): Draft[] {
+  private creation(
+    now: AccountView,
+    version: Version,
+    definition: WorkflowDefinition,
+    given: NewWorkflow,
+  ): DraftEntry[] {
     const { source, hidden, ...shown } = given;
     const id = version.workflow;
     let known = 0;
@@ -171,7 +184,7 @@ export class Workflows {
       ...(hidden ? { hidden } : {}),
       ...(source === undefined ? {} : { source: source.slice(0, SOURCE_CHARS_MAX) }),
     };
-    return [{ type: 'workflow.created', payload }, ...draftsOfVersion(version, definition)];
+    return [{ type: 'workflow.created', payload }, ...buildWorkflowVersionDrafts(version, definition)];
   }
 
   /**
@@ -191,7 +204,8 @@ export class Workflows {
       const revised = definition ?? renamed(now, { record, versions }, change.name);
       if (revised && versions.length >= VERSIONS_MAX) throw workflowErrors('too-many', { max: VERSIONS_MAX });
       const last = versions.at(-1);
-      const previous = revised && last && last.standIns?.length !== 0 ? definitionOf(now, last.id) : undefined;
+      const previous =
+        revised && last && last.standIns?.length !== 0 ? loadWorkflowDefinition(now, last.id) : undefined;
       const { published, importable, slug, ...rest } = change;
       const changed = Object.entries(rest).filter(([, value]) => value !== undefined);
       const fields: JsonObject = {
@@ -200,7 +214,7 @@ export class Workflows {
       };
       return [
         ...(Object.keys(fields).length > 0 ? [{ type: 'workflow.updated', payload: { ...fields, id } }] : []),
-        ...(revised ? draftsOfVersion(version, revised, previous) : []),
+        ...(revised ? buildWorkflowVersionDrafts(version, revised, previous) : []),
       ];
     });
     return this.get(view, id);
@@ -211,9 +225,9 @@ export class Workflows {
    * @throws `workflows/not-found`, `workflows/not-accessible`
    */
   async readable(
-    reader: Parameters<ShownThings<'workflow'>['readable']>[0],
+    reader: Parameters<ShareableItems<'workflow'>['readable']>[0],
     named: string,
-  ): Promise<Owned<'workflow'>> {
+  ): Promise<RecordWithOwner<'workflow'>> {
     return this.shown.readable(reader, this.idOf(reader.view, named));
   }
 }
@@ -236,7 +250,7 @@ function renamed(
 ): WorkflowDefinition | undefined {
   const newest = versions.at(-1);
   if (name === undefined || name === record.name || newest === undefined) return undefined;
-  return { ...definitionOf(view, newest.id), name };
+  return { ...loadWorkflowDefinition(view, newest.id), name };
 }
 
 const NAME_CHARS_MAX = 1024;
@@ -246,6 +260,6 @@ const TAGS_MAX = 200;
 const TAG_CHARS_MAX = 255;
 
 function tagsFrom(tags: readonly string[]): string[] {
-  const normalized = tags.map((tag) => tagText(tag).slice(0, TAG_CHARS_MAX)).filter((tag) => tag !== '');
+  const normalized = tags.map((tag) => normalizeTag(tag).slice(0, TAG_CHARS_MAX)).filter((tag) => tag !== '');
   return [...new Set(normalized)].slice(0, TAGS_MAX);
 }

@@ -4,41 +4,41 @@
  * collision can misroute work but never causes a wrong result.
  */
 import { hash } from 'node:crypto';
-import { acceptorOf, bareDigest, type Need } from './needs.js';
+import { getAcceptingNodeTag, getDigestWithoutNode, type RunRequirement } from './needs.js';
 
 /**
  * A hash of a required tool or reference data, as two or four words of 8 hex digits. The first identifies the tool or
  * data table key, the second its version or content. A tool with pinned code has two more, for the code and the node
  * that accepted the work; a catalog must match one of those two.
  */
-export type Fingerprint = string;
+export type RequirementFingerprint = string;
 
 export const FINGERPRINT_BYTES = 8;
 const ANY_VARIANT = '00000000';
 const NODE_NAME = '00000000';
 
 /** Computes a requirement's fingerprint. An empty tool version or a missing digest acts as a wildcard. */
-export function fingerprintOf(need: Need): Fingerprint {
+export function fingerprintRequirement(need: RunRequirement): RequirementFingerprint {
   const name = need.kind === 'tool' ? [need.kind, need.id] : [need.kind, need.table, need.key];
   const variant = need.kind === 'tool' ? need.version : need.digest;
   const word = (...parts: string[]) => hash('sha256', JSON.stringify(parts)).slice(0, 8);
   const plain = word(...name) + (variant ? word(...name, variant) : ANY_VARIANT);
-  const code = need.kind === 'tool' && bareDigest(need);
-  return code ? plain + word(...name, need.version, code) + word('node', acceptorOf(need) ?? '') : plain;
+  const code = need.kind === 'tool' && getDigestWithoutNode(need);
+  return code ? plain + word(...name, need.version, code) + word('node', getAcceptingNodeTag(need) ?? '') : plain;
 }
 
 /** The fingerprint that matches any code of the same tool version. */
-export function withoutCode(need: Fingerprint): Fingerprint {
+export function stripCodeFingerprint(need: RequirementFingerprint): RequirementFingerprint {
   return need.slice(0, 2 * FINGERPRINT_BYTES);
 }
 
 /** Splits a fingerprint into catalog entries: the version or content, followed by the code and the accepting node. */
-function toCatalogEntries(need: Fingerprint): string[] {
+function toCatalogEntries(need: RequirementFingerprint): string[] {
   const [name = '', variant, code, node] = need.match(/.{8}/g) ?? [];
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];
 }
 
-export class Catalog {
+export class CapabilityCatalog {
   private readonly entries: DataView;
   readonly size: number;
 
@@ -47,20 +47,22 @@ export class Catalog {
     this.size = Math.floor(bytes.length / FINGERPRINT_BYTES);
   }
 
-  static of(needs: readonly Need[]): Catalog {
-    return new Catalog(
-      Buffer.from([...new Set(needs.map(fingerprintOf).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
+  static of(needs: readonly RunRequirement[]): CapabilityCatalog {
+    return new CapabilityCatalog(
+      Buffer.from([...new Set(needs.map(fingerprintRequirement).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
     );
   }
 
   /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
-  static lacking(needs: readonly Fingerprint[]): (catalog: Catalog | undefined) => Fingerprint[] {
+  static lacking(
+    needs: readonly RequirementFingerprint[],
+  ): (catalog: CapabilityCatalog | undefined) => RequirementFingerprint[] {
     const parsed = needs.map((need) => {
       const [required, ...alternatives] = toCatalogEntries(need).map((entry) => ({
         name: Number.parseInt(entry.slice(0, 8), 16),
         variant: Number.parseInt(entry.slice(8), 16),
       }));
-      const isIn = (catalog: Catalog | undefined) =>
+      const isIn = (catalog: CapabilityCatalog | undefined) =>
         required &&
         catalog?.contains(required) &&
         (alternatives.length === 0 || alternatives.some((entry) => catalog.contains(entry)));
@@ -69,8 +71,8 @@ export class Catalog {
     return (catalog) => parsed.filter(({ isIn }) => !isIn(catalog)).map(({ need }) => need);
   }
 
-  has(need: Fingerprint): boolean {
-    return Catalog.lacking([need])(this).length === 0;
+  has(need: RequirementFingerprint): boolean {
+    return CapabilityCatalog.lacking([need])(this).length === 0;
   }
 
   private contains({ name, variant }: { name: number; variant: number }): boolean {

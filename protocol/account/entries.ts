@@ -6,41 +6,53 @@
  * The log holds neither derived data (sizes, counts, dataset states) nor node-local state (queue, admins).
  */
 import { z } from 'zod';
-import type { Draft, Entry, JsonObject } from './entry.js';
-import type { EntryDefinition, NamedBlob } from './kind.js';
-import { KINDS, type RecordKind } from './kinds.js';
-import type { Patch } from './patch.js';
+import type { AccountLogEntry, DraftEntry, JsonObject } from './entry.js';
+import type { EntryDefinition, ReferencedBlob } from './kind.js';
+import { RECORD_KIND_DEFINITIONS, type RecordKind } from './kinds.js';
+import type { RecordPatch } from './patch.js';
 
-export type { Content, ContentFile, FileHash, Inspected, LinkedFile, MainFile } from './content.js';
+export type {
+  ContentFile,
+  DatasetContent,
+  DatasetPrimaryFile,
+  FileHash,
+  LinkedFile,
+  RecomputedMetadata,
+} from './content.js';
 export {
-  content,
-  contentFile,
-  deferral,
+  contentFileSchema,
+  datasetContentSchema,
+  deferredUploadSchema,
+  getLinkedFileIndexKey,
+  getPrimaryFile,
   HASH_NAMES,
-  inspected,
-  linkedAt,
-  linkedFile,
-  mainFile,
-  origin,
+  linkedFileSchema,
+  recomputedMetadataSchema,
+  uploadOriginSchema,
 } from './content.js';
 export { entityId } from './kind.js';
 export { collectionElement, type SampleSheet, sampleSheet } from './kinds/collection.js';
 export { type JobOutcome, jobOutcomeState } from './kinds/job.js';
 
 type UnionToIntersection<U> = (U extends unknown ? (one: U) => void : never) extends (all: infer I) => void ? I : never;
-type Definitions = UnionToIntersection<(typeof KINDS)[RecordKind]['entries']>;
+type Definitions = UnionToIntersection<(typeof RECORD_KIND_DEFINITIONS)[RecordKind]['entries']>;
 export type EntryType = keyof Definitions;
 export type EntryPayload<T extends EntryType> = z.output<Definitions[T]['schema']>;
 
 /** All log entry definitions, keyed by entry type. */
-export const ENTRIES = Object.assign({}, ...Object.values(KINDS).map(({ entries }) => entries)) as Definitions;
+export const ENTRY_DEFINITIONS = Object.assign(
+  {},
+  ...Object.values(RECORD_KIND_DEFINITIONS).map(({ entries }) => entries),
+) as Definitions;
 
-export const entrySchemas = Object.fromEntries(Object.entries(ENTRIES).map(([type, { schema }]) => [type, schema])) as {
+export const entrySchemas = Object.fromEntries(
+  Object.entries(ENTRY_DEFINITIONS).map(([type, { schema }]) => [type, schema]),
+) as {
   [T in EntryType]: Definitions[T]['schema'];
 };
 
 /** Creates a draft entry. The compiler checks the payload against the entry type's schema. */
-export function draftOf<T extends EntryType>(type: T, payload: EntryPayload<T>): Draft {
+export function createDraftEntry<T extends EntryType>(type: T, payload: EntryPayload<T>): DraftEntry {
   return { type, payload: payload as JsonObject };
 }
 
@@ -48,7 +60,7 @@ export function draftOf<T extends EntryType>(type: T, payload: EntryPayload<T>):
 export const ENTRY_VERSION = 1;
 
 export function isEntryType(type: string): type is EntryType {
-  return Object.hasOwn(ENTRIES, type);
+  return Object.hasOwn(ENTRY_DEFINITIONS, type);
 }
 
 const compiled = new Map<EntryType, z.ZodObject>();
@@ -56,28 +68,28 @@ const compiled = new Map<EntryType, z.ZodObject>();
 /**
  * Returns an entry type's compiled schema, which validates several times faster. Compiles lazily to keep startup fast.
  */
-export function compiledSchemaOf(type: EntryType): z.ZodObject {
+export function getCompiledEntrySchema(type: EntryType): z.ZodObject {
   let schema = compiled.get(type);
   if (schema === undefined) {
-    schema = z.compile((ENTRIES[type] as EntryDefinition).schema);
+    schema = z.compile((ENTRY_DEFINITIONS[type] as EntryDefinition).schema);
     compiled.set(type, schema);
   }
   return schema;
 }
 
 /** Converts an entry to record patches. An unknown type or an invalid payload yields none. */
-export function patchesOf(type: string, payload: JsonObject): Patch[] {
+export function entryToPatches(type: string, payload: JsonObject): RecordPatch[] {
   if (!isEntryType(type)) return [];
-  const parsed = compiledSchemaOf(type).safeParse(payload);
-  return parsed.success ? (ENTRIES[type] as EntryDefinition).patches(parsed.data) : [];
+  const parsed = getCompiledEntrySchema(type).safeParse(payload);
+  return parsed.success ? (ENTRY_DEFINITIONS[type] as EntryDefinition).patches(parsed.data) : [];
 }
 
 /** Returns all blobs that an entry references. */
-export function blobsNamedBy({ type, payload }: Pick<Entry, 'type' | 'payload'>): NamedBlob[] {
-  const blobs = definitionOf(type)?.blobs;
+export function getReferencedBlobs({ type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>): ReferencedBlob[] {
+  const blobs = getEntryDefinition(type)?.blobs;
   return blobs === undefined || blobs === 'none' ? [] : blobs(payload);
 }
 
-export function definitionOf(type: string): EntryDefinition | undefined {
-  return isEntryType(type) ? (ENTRIES[type] as EntryDefinition) : undefined;
+export function getEntryDefinition(type: string): EntryDefinition | undefined {
+  return isEntryType(type) ? (ENTRY_DEFINITIONS[type] as EntryDefinition) : undefined;
 }

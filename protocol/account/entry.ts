@@ -1,5 +1,5 @@
 /**
- * Basic types of the account log. See docs/PROTOCOL.md, "The account log".
+ * Basic types of the account log. See docs/design/protocol/README.md, "The account log".
  * A *segment* is written by exactly one process of one node under one lease. Its entries are numbered from 1 and
  * hash-chained. Entries of different segments can be applied in any order with the same result.
  */
@@ -28,7 +28,7 @@ export interface SegmentKey {
   writer: WriterId;
 }
 
-export interface Entry extends SegmentKey {
+export interface AccountLogEntry extends SegmentKey {
   /** Position in the segment, starting at 1, without gaps. */
   seq: number;
   time: HybridTime;
@@ -40,7 +40,7 @@ export interface Entry extends SegmentKey {
 }
 
 /** An entry that has not been appended yet, so it has no segment, sequence number or timestamp. */
-export interface Draft {
+export interface DraftEntry {
   type: string;
   payload: JsonObject;
 }
@@ -49,16 +49,16 @@ export interface Draft {
  * Orders writes to a field: a hybrid timestamp followed by the writer id. It has 32 hex digits and is unique within an
  * account.
  */
-export type Stamp = string;
+export type WriteStamp = string;
 
-export function stampOf(entry: Pick<Entry, 'time' | 'writer'>): Stamp {
+export function getWriteStamp(entry: Pick<AccountLogEntry, 'time' | 'writer'>): WriteStamp {
   return entry.time + entry.writer;
 }
 
-export function timeOf(stamp: Stamp): HybridTime {
+export function getStampTime(stamp: WriteStamp): HybridTime {
   return stamp.slice(0, 16);
 }
 
-export function segmentKeyText(key: SegmentKey): string {
+export function formatSegmentKey(key: SegmentKey): string {
   return `${key.account}/${String(key.epoch).padStart(16, '0')}/${key.writer}`;
 }

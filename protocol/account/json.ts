@@ -2,7 +2,7 @@
 import type { JsonObject, JsonValue } from './entry.js';
 
 /** The property name that must not be copied, because assigning to it changes the object's prototype. */
-export const UNNAMEABLE = '__proto__';
+export const UNSAFE_PROTO_KEY = '__proto__';
 
 export function isJson(value: unknown): value is JsonValue {
   if (typeof value !== 'object')
@@ -15,14 +15,15 @@ export function isJson(value: unknown): value is JsonValue {
   const prototype = Object.getPrototypeOf(value);
   // In any realm, the prototype of a plain object has no prototype of its own.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
-  return Object.keys(value).every((field) => field === UNNAMEABLE || isJson((value as JsonObject)[field]));
+  return Object.keys(value).every((field) => field === UNSAFE_PROTO_KEY || isJson((value as JsonObject)[field]));
 }
 
 /** Deep-copies a JSON value, omitting `__proto__` properties. */
-export function copyOfJson(value: JsonValue): JsonValue {
+export function deepCopyJson(value: JsonValue): JsonValue {
   if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map(copyOfJson);
+  if (Array.isArray(value)) return value.map(deepCopyJson);
   const copy: JsonObject = {};
-  for (const field of Object.keys(value)) if (field !== UNNAMEABLE) copy[field] = copyOfJson(value[field] as JsonValue);
+  for (const field of Object.keys(value))
+    if (field !== UNSAFE_PROTO_KEY) copy[field] = deepCopyJson(value[field] as JsonValue);
   return copy;
 }

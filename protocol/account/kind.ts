@@ -5,68 +5,73 @@
  */
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from './entry.js';
-import { copyOfJson, isJson } from './json.js';
-import type { Patch } from './patch.js';
+import { deepCopyJson, isJson } from './json.js';
+import type { RecordPatch } from './patch.js';
 
 /** Schema for an entity id: 16 lower-case hex digits. See protocol/wire/ids.ts. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/);
-export const time = z.number().int().nonnegative();
-export const name = z.string().max(1024);
-export const annotation = z.string().max(65535).nullable();
-export const tags = z.array(z.string().max(255)).max(200);
+export const timestampSchema = z.number().int().nonnegative();
+export const recordNameSchema = z.string().max(1024);
+export const annotationSchema = z.string().max(65535).nullable();
+export const tagListSchema = z.array(z.string().max(255)).max(200);
 /**
  * Schema for any JSON value. Uses a custom check because zod cannot compile recursive schemas, which would slow down
  * every entry with such a field.
  */
-export const json: z.ZodType<JsonValue> = z.custom<JsonValue>(isJson, 'it is not a JSON value').overwrite(copyOfJson);
-export const jsonObject: z.ZodType<JsonObject> = z.record(z.string(), json);
+export const anyJsonSchema: z.ZodType<JsonValue> = z
+  .custom<JsonValue>(isJson, 'it is not a JSON value')
+  .overwrite(deepCopyJson);
+export const jsonObject: z.ZodType<JsonObject> = z.record(z.string(), anyJsonSchema);
 /** Schema for a list of role ids. A user's private role has the account's id. */
-export const roles = z.array(entityId).max(100);
+export const roleIdsSchema = z.array(entityId).max(100);
 
 /** Identifies the job run that produced a value. If runs conflict, the highest (epoch, attempt) wins. */
-export const madeBy = z.object({ epoch: z.number().int().nonnegative(), attempt: z.number().int().nonnegative() });
+export const jobAttemptSchema = z.object({
+  epoch: z.number().int().nonnegative(),
+  attempt: z.number().int().nonnegative(),
+});
 /** Fields for one part of a list that is too long for a single entry. Parts are numbered from 0. */
-export const part = { part: z.number().int().nonnegative().max(9999), ...madeBy.shape };
+export const listPartFields = { part: z.number().int().nonnegative().max(9999), ...jobAttemptSchema.shape };
 
 /** The object categories in which changes are counted for users. All versions expect exactly these five. */
-export const THING_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
-export type ThingKind = (typeof THING_KINDS)[number];
+export const CHANGED_OBJECT_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
+export type ChangedObjectKind = (typeof CHANGED_OBJECT_KINDS)[number];
 
-export interface Thing {
-  kind: ThingKind;
+export interface ChangedObject {
+  kind: ChangedObjectKind;
   id: string;
 }
 
-export interface NamedBlob {
+export interface ReferencedBlob {
   blob: string;
   /** Size in bytes, or undefined if the entry does not record it. */
   size: number | undefined;
 }
 
 /** The files that a job produced, keyed by output name. */
-export interface MadeFiles {
+export interface JobOutputFiles {
   outputs: { [output: string]: { files: readonly { blob: string; size: number }[] } };
 }
 
 export interface EntryDefinition<S extends z.ZodObject = z.ZodObject> {
-  /** A description of the entry type, for docs/protocol/log.md. */
+  /** A description of the entry type, for docs/design/protocol/log.md. */
   said: string;
   schema: S;
   /** Returns the patches that the entry applies to records. */
-  patches(payload: z.output<S>): Patch[];
+  patches(payload: z.output<S>): RecordPatch[];
   /** The user-visible object that the entry changes: a category, `nothing`, or a function that lists the objects. */
-  thing: ThingKind | 'nothing' | ((payload: z.output<S>, account: string) => Thing[]);
+  thing: ChangedObjectKind | 'nothing' | ((payload: z.output<S>, account: string) => ChangedObject[]);
   /** Lists the blobs that the entry references, which are then replicated and retained. */
-  blobs: 'none' | ((payload: z.output<S>) => NamedBlob[]);
+  blobs: 'none' | ((payload: z.output<S>) => ReferencedBlob[]);
 }
 
 /** Identity function that infers the payload type of an entry definition from its schema. */
-export function entry<S extends z.ZodObject>(definition: EntryDefinition<S>): EntryDefinition<S> {
+export function defineEntry<S extends z.ZodObject>(definition: EntryDefinition<S>): EntryDefinition<S> {
   return definition;
 }
 
 /** Fields common to all records. */
-export interface Folded {
+export interface BaseRecord {
   id: string;
   /**
    * When this node last applied a change to the record, in ms. Monotonic per node; a burst of changes may share a
@@ -78,25 +83,25 @@ export interface Folded {
 }
 
 /** The `listedFor` index key for published records. */
-export const EVERYBODY = 'everybody';
+export const PUBLISHED_INDEX_KEY = 'everybody';
 
 /** The precedence of a job run: the highest [epoch, attempt] wins. */
-export type Rank = [epoch: number, attempt: number];
+export type AttemptRank = [epoch: number, attempt: number];
 
 type RequiredKeys<R> = { [K in keyof R]-?: object extends Pick<R, K> ? never : K }[keyof R];
 
-export interface KindDefinition<
-  R extends Folded,
+export interface RecordKindDefinition<
+  R extends BaseRecord,
   Created = unknown,
   E extends { [type: string]: EntryDefinition } = { [type: string]: EntryDefinition },
 > {
   /** Default values for required fields that the creation entry does not set. */
-  defaults: Pick<R, Exclude<RequiredKeys<R>, keyof Created | keyof Folded>>;
+  defaults: Pick<R, Exclude<RequiredKeys<R>, keyof Created | keyof BaseRecord>>;
   entries: E;
   /** Whether other users can request such a record by id alone, which requires an index from id to owner. */
   isShareable?: true;
   /**
-   * Returns the index keys under which a shareable record is listed: account ids, `EVERYBODY`, or a node with linked
+   * Returns the index keys under which a shareable record is listed: account ids, `PUBLISHED_INDEX_KEY`, or a node with linked
    * files.
    */
   listedFor?(record: R): string[];
@@ -105,7 +110,7 @@ export interface KindDefinition<
    * (protocol/log/blob-needs.ts). Called when an entry creates the record or changes a `once` or `best` field, possibly
    * before the creation entry has arrived.
    */
-  needs?(record: Partial<R>, outcomeOf: (job: string) => MadeFiles | undefined): NamedBlob[];
+  needs?(record: Partial<R>, outcomeOf: (job: string) => JobOutputFiles | undefined): ReferencedBlob[];
   /** Derives fields from lists that were split across entries. May be called before the creation entry has arrived. */
   fromParts?(record: Partial<R>): Partial<R>;
   /** Phantom property that carries the record type. Never set at runtime. */
@@ -113,16 +118,16 @@ export interface KindDefinition<
 }
 
 /** Defines a kind of record of type `R`, whose creation entry has the payload `Created`. */
-export function defineKind<R extends Folded, Created>() {
-  return <E extends { [type: string]: EntryDefinition }>(definition: KindDefinition<R, Created, E>) => definition;
+export function defineRecordKind<R extends BaseRecord, Created>() {
+  return <E extends { [type: string]: EntryDefinition }>(definition: RecordKindDefinition<R, Created, E>) => definition;
 }
 
 /** Builds a patch that sets each payload field except `id`, with last-writer-wins. Undefined fields are skipped. */
-export function upsert(
+export function createUpsertPatch(
   kind: string,
   payload: { id: string },
   options: { creates?: boolean; omit?: string[] } = {},
-): Patch {
+): RecordPatch {
   const last: JsonObject = {};
   for (const field of Object.keys(payload)) {
     const value = (payload as JsonObject)[field];

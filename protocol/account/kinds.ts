@@ -1,76 +1,78 @@
 /** All record kinds of the account log. To add one, create a file under `kinds/` and list it here. */
 
 import type { JsonObject } from './entry.js';
-import { copyOfJson } from './json.js';
-import type { Folded, KindDefinition } from './kind.js';
-import { account, key, session } from './kinds/account.js';
-import { collection } from './kinds/collection.js';
-import { dataset } from './kinds/dataset.js';
-import { genomeBuild } from './kinds/genome-build.js';
-import { history } from './kinds/history.js';
-import { identity } from './kinds/identity.js';
-import { impersonation } from './kinds/impersonation.js';
-import { invocation } from './kinds/invocation.js';
-import { job } from './kinds/job.js';
-import { jobNotice } from './kinds/job-notice.js';
-import { landing } from './kinds/landing.js';
-import { library, libraryFolder } from './kinds/library.js';
-import { libraryEdit, libraryLink } from './kinds/library-parts.js';
-import { notification } from './kinds/notification.js';
-import { page, pageRevision } from './kinds/page.js';
-import { group, institutionRole, quota } from './kinds/rights.js';
-import { role } from './kinds/role.js';
-import { toolRequest } from './kinds/tool-request.js';
-import { upload } from './kinds/upload.js';
-import { userTool } from './kinds/user-tool.js';
-import { visualization, visualizationRevision } from './kinds/visualization.js';
-import { workflow, workflowVersion } from './kinds/workflow.js';
+import { deepCopyJson } from './json.js';
+import type { BaseRecord, RecordKindDefinition } from './kind.js';
+import { accountKind, apiKeyKind, sessionKind } from './kinds/account.js';
+import { collectionKind } from './kinds/collection.js';
+import { datasetKind } from './kinds/dataset.js';
+import { genomeBuildKind } from './kinds/genome-build.js';
+import { historyKind } from './kinds/history.js';
+import { identityKind } from './kinds/identity.js';
+import { impersonationKind } from './kinds/impersonation.js';
+import { invocationKind } from './kinds/invocation.js';
+import { jobKind } from './kinds/job.js';
+import { jobNoticeKind } from './kinds/job-notice.js';
+import { landingRequestKind } from './kinds/landing.js';
+import { libraryFolderKind, libraryKind } from './kinds/library.js';
+import { libraryEditKind, libraryLinkKind } from './kinds/library-parts.js';
+import { notificationKind } from './kinds/notification.js';
+import { pageKind, pageRevisionKind } from './kinds/page.js';
+import { groupKind, institutionRoleKind, quotaKind } from './kinds/rights.js';
+import { sharingRoleKind } from './kinds/role.js';
+import { toolRequestKind } from './kinds/tool-request.js';
+import { uploadKind } from './kinds/upload.js';
+import { userToolKind } from './kinds/user-tool.js';
+import { visualizationKind, visualizationRevisionKind } from './kinds/visualization.js';
+import { workflowKind, workflowVersionKind } from './kinds/workflow.js';
 
-export const KINDS = {
-  account,
-  key,
-  session,
-  identity,
-  impersonation,
-  notification,
-  history,
-  dataset,
-  collection,
-  job,
-  jobNotice,
-  toolRequest,
-  landing,
-  userTool,
-  upload,
-  page,
-  pageRevision,
-  role,
-  visualization,
-  visualizationRevision,
-  library,
-  libraryFolder,
-  libraryLink,
-  libraryEdit,
-  workflow,
-  workflowVersion,
-  invocation,
-  genomeBuild,
-  institutionRole,
-  group,
-  quota,
+export const RECORD_KIND_DEFINITIONS = {
+  account: accountKind,
+  key: apiKeyKind,
+  session: sessionKind,
+  identity: identityKind,
+  impersonation: impersonationKind,
+  notification: notificationKind,
+  history: historyKind,
+  dataset: datasetKind,
+  collection: collectionKind,
+  job: jobKind,
+  jobNotice: jobNoticeKind,
+  toolRequest: toolRequestKind,
+  landing: landingRequestKind,
+  userTool: userToolKind,
+  upload: uploadKind,
+  page: pageKind,
+  pageRevision: pageRevisionKind,
+  role: sharingRoleKind,
+  visualization: visualizationKind,
+  visualizationRevision: visualizationRevisionKind,
+  library: libraryKind,
+  libraryFolder: libraryFolderKind,
+  libraryLink: libraryLinkKind,
+  libraryEdit: libraryEditKind,
+  workflow: workflowKind,
+  workflowVersion: workflowVersionKind,
+  invocation: invocationKind,
+  genomeBuild: genomeBuildKind,
+  institutionRole: institutionRoleKind,
+  group: groupKind,
+  quota: quotaKind,
 };
 
-export type RecordKind = keyof typeof KINDS;
-export type Records = { [K in RecordKind]: RecordOf<(typeof KINDS)[K]> };
+export type RecordKind = keyof typeof RECORD_KIND_DEFINITIONS;
+export type RecordsByKind = { [K in RecordKind]: RecordOf<(typeof RECORD_KIND_DEFINITIONS)[K]> };
 
 type RecordOf<D extends { record?: unknown }> = NonNullable<D['record']>;
 
 /** Returns the definition of a record kind, or undefined for a kind that a newer version introduced. */
-export function kindOf(kind: string): KindDefinition<Folded> | undefined {
-  return Object.hasOwn(KINDS, kind) ? (KINDS[kind as RecordKind] as unknown as KindDefinition<Folded>) : undefined;
+export function getRecordKind(kind: string): RecordKindDefinition<BaseRecord> | undefined {
+  return Object.hasOwn(RECORD_KIND_DEFINITIONS, kind)
+    ? (RECORD_KIND_DEFINITIONS[kind as RecordKind] as unknown as RecordKindDefinition<BaseRecord>)
+    : undefined;
 }
 
 /** Returns a copy of the default field values of a record kind. */
-export function defaultsOf(kind: string): JsonObject {
-  return copyOfJson((kindOf(kind)?.defaults ?? {}) as JsonObject) as JsonObject;
+export function getRecordDefaults(kind: string): JsonObject {
+  return deepCopyJson((getRecordKind(kind)?.defaults ?? {}) as JsonObject) as JsonObject;
 }

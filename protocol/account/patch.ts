@@ -7,11 +7,11 @@
  * - `best`: the highest [epoch, attempt] wins, then the earliest stamp, so that a displayed value is stable. The best
  *   value of each other `variant` is retained in `rivals`.
  */
-import type { JsonObject, JsonValue, Stamp } from './entry.js';
+import type { JsonObject, JsonValue, WriteStamp } from './entry.js';
 
 export type MergeRule = 'last' | 'keys' | 'once' | 'best';
 
-export interface Patch {
+export interface RecordPatch {
   kind: string;
   id: string;
   /** Whether the patch creates the record. A record is stored but hidden until its creation arrives. */
@@ -24,7 +24,7 @@ export interface Patch {
 
 export interface RankedValue {
   rank: [number, number];
-  stamp: Stamp;
+  stamp: WriteStamp;
   value: JsonValue;
   variant?: string;
 }
@@ -34,11 +34,11 @@ export interface StoredRecord {
   kind: string;
   id: string;
   /** The stamp of the earliest creation entry. Absent if only updates have arrived so far. */
-  created?: Stamp;
-  last: { [field: string]: [Stamp, JsonValue] };
-  keys: { [field: string]: { [key: string]: [Stamp, JsonValue] } };
+  created?: WriteStamp;
+  last: { [field: string]: [WriteStamp, JsonValue] };
+  keys: { [field: string]: { [key: string]: [WriteStamp, JsonValue] } };
   once: { [field: string]: true };
   best: { [field: string]: RankedValue & { rivals?: RankedValue[] } };
-  /** When this node applied the last change, in ms. Node-local, and ignored when comparing views. See `ChangeTimes`. */
+  /** When this node applied the last change, in ms. Node-local, and ignored when comparing views. See `ChangeTimestampSource`. */
   applied: number;
 }

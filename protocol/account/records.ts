@@ -1,17 +1,17 @@
 /** An account's records as the API reads them. A record is visible only once its creation entry has been applied. */
 
-import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
+import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { ViewChanges } from './changes.js';
-import { type Content, mainFile } from './content.js';
+import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { JsonObject } from './entry.js';
-import type { Folded, NamedBlob } from './kind.js';
+import type { BaseRecord, ReferencedBlob } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
 import type { DatasetRecord } from './kinds/dataset.js';
 import type { JobRecord } from './kinds/job.js';
-import { KINDS, kindOf, type RecordKind, type Records } from './kinds.js';
+import { getRecordKind, RECORD_KIND_DEFINITIONS, type RecordKind, type RecordsByKind } from './kinds.js';
 
-export type { AccountRecord, KeyRecord, SessionRecord } from './kinds/account.js';
-export { isVisitor } from './kinds/account.js';
+export type { AccountRecord, ApiKeyRecord, SessionRecord } from './kinds/account.js';
+export { isAnonymousAccount } from './kinds/account.js';
 export type { CollectionRecord } from './kinds/collection.js';
 export type { DatasetRecord } from './kinds/dataset.js';
 export type { GenomeBuildRecord } from './kinds/genome-build.js';
@@ -21,20 +21,20 @@ export type { JobRecord } from './kinds/job.js';
 export type { LibraryFolderRecord, LibraryRecord } from './kinds/library.js';
 export type { PageRecord, PageRevisionRecord } from './kinds/page.js';
 export type { RoleRecord } from './kinds/role.js';
-export { SHOWN_KINDS, type Shown, type ShownKind } from './kinds/shown.js';
+export { SHAREABLE_ITEM_KINDS, type ShareableItemKind, type SharingFields } from './kinds/shareable.js';
 export type { ToolRequestRecord } from './kinds/tool-request.js';
 export type { UploadRecord } from './kinds/upload.js';
 export type { UserToolRecord } from './kinds/user-tool.js';
 export type { VisualizationRecord, VisualizationRevisionRecord } from './kinds/visualization.js';
 export type { WorkflowRecord, WorkflowVersionRecord } from './kinds/workflow.js';
-export type { RecordKind, Records } from './kinds.js';
+export type { RecordKind, RecordsByKind } from './kinds.js';
 
 /** The in-memory state of one account. Reads are synchronous and reflect every append started on this node. */
 export interface AccountView {
   readonly account: string;
-  get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined;
+  get<K extends RecordKind>(kind: K, id: string): RecordsByKind[K] | undefined;
   /** Lists the records of a kind in creation order: by id, or by log position for revisions. */
-  list<K extends RecordKind>(kind: K): Iterable<Records[K]>;
+  list<K extends RecordKind>(kind: K): Iterable<RecordsByKind[K]>;
   /** Returns a history's datasets and collections, unordered. Datasets are loaded on first access. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
   /** Returns a history's item ids without loading records. Includes items whose creation entry has not arrived. */
@@ -61,11 +61,11 @@ export interface AccountView {
  * Returns a dataset's current content, from its job's outcome or, for a copy, from its own record. Undefined while the
  * job is unfinished. The peek, blurb and metadata reflect any later datatype change.
  */
-export function contentOf(view: AccountView, dataset: DatasetRecord): Content | undefined {
+export function getDatasetContent(view: AccountView, dataset: DatasetRecord): DatasetContent | undefined {
   const made = getOriginalContent(view, dataset);
   const seen = dataset.inspected;
   if (made === undefined || seen === undefined || seen.extension !== dataset.extension) return made;
-  if (mainFile(made)?.id !== seen.blob) return made;
+  if (getPrimaryFile(made)?.id !== seen.blob) return made;
   return {
     ...made,
     peek: seen.peek,
@@ -76,12 +76,15 @@ export function contentOf(view: AccountView, dataset: DatasetRecord): Content | 
 }
 
 /** Returns a dataset's detected metadata, overridden by the user's edits. */
-export function metadataOf(content: Content | undefined, record: Pick<DatasetRecord, 'metadata'>): JsonObject {
+export function getMergedMetadata(
+  content: DatasetContent | undefined,
+  record: Pick<DatasetRecord, 'metadata'>,
+): JsonObject {
   const all: JsonObject = { ...content?.metadata, ...record.metadata };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''));
 }
 
-function getOriginalContent(view: AccountView, dataset: DatasetRecord): Content | undefined {
+function getOriginalContent(view: AccountView, dataset: DatasetRecord): DatasetContent | undefined {
   const { content, job, output, made } = dataset;
   if (content) return withMoreFiles(content, dataset, made);
   if (job === undefined || output === undefined) return undefined;
@@ -92,33 +95,33 @@ function getOriginalContent(view: AccountView, dataset: DatasetRecord): Content 
 
 /** Appends the files from `dataset.files` entries to the content, but only if both come from the same job run. */
 function withMoreFiles(
-  content: Content,
+  content: DatasetContent,
   { moreFiles, moreFilesRank: rank }: DatasetRecord,
   by: { epoch: number; attempt: number } | undefined,
-): Content {
+): DatasetContent {
   if (!moreFiles?.length || rank?.[0] !== by?.epoch || rank?.[1] !== by?.attempt) return content;
   return { ...content, files: [...content.files, ...moreFiles] };
 }
 
 /** Yields every blob that the account's records currently need, possibly with duplicates. */
-export function* blobsNeededBy(view: AccountView): Generator<NamedBlob, void, undefined> {
+export function* listNeededBlobs(view: AccountView): Generator<ReferencedBlob, void, undefined> {
   const outcomeOf = (job: string) => view.get('job', job)?.outcome;
-  for (const kind of Object.keys(KINDS) as RecordKind[]) {
-    const needs = kindOf(kind)?.needs;
+  for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
+    const needs = getRecordKind(kind)?.needs;
     if (needs) for (const record of view.list(kind)) yield* needs(record, outcomeOf);
   }
 }
 
 /** Returns the hashes of an account's API keys and linked identities, by which the directory looks it up. */
-export function keyHashesOf(view: Pick<AccountView, 'list'>): { hash: string; revoked: boolean }[] {
+export function getCredentialHashes(view: Pick<AccountView, 'list'>): { hash: string; revoked: boolean }[] {
   return [...view.list('key'), ...view.list('identity')];
 }
 
-export function isPurged(view: AccountView): boolean {
+export function isAccountPurged(view: AccountView): boolean {
   return view.get('account', view.account)?.purged ?? false;
 }
 
-export function hidOf(item: { hid: number; settledHid?: number }): number {
+export function getHistoryItemNumber(item: { hid: number; settledHid?: number }): number {
   return item.settledHid ?? item.hid;
 }
 
@@ -126,11 +129,11 @@ export function hidOf(item: { hid: number; settledHid?: number }): number {
  * Returns the records' latest modification time for display. Capped at the time this node applied the change, because a
  * fast clock advances all later timestamps of an account into the future.
  */
-export function lastChange(...records: readonly Pick<Folded, 'writtenAt' | 'applied'>[]): number {
+export function getLastChangeTime(...records: readonly Pick<BaseRecord, 'writtenAt' | 'applied'>[]): number {
   return Math.max(...records.map(({ writtenAt, applied }) => Math.min(writtenAt, applied)));
 }
 
 /** Returns the creation time for display. If a wrong clock put it after the last change, returns that change's time. */
-export function creationTime({ createdAt, applied }: { createdAt: number; applied: number }): number {
-  return applied > 0 && createdAt > applied + WRONG_CLOCK_MS ? applied : createdAt;
+export function getCreationTime({ createdAt, applied }: { createdAt: number; applied: number }): number {
+  return applied > 0 && createdAt > applied + CLOCK_ERROR_THRESHOLD_MS ? applied : createdAt;
 }

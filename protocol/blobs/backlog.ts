@@ -1,6 +1,6 @@
 /**
  * Deferred fsync for small blobs. Their content is committed to a store row in the same batch as their record, so they
- * need no fsync of their own. See docs/decisions/048-small-blobs.md. A pending blob becomes:
+ * need no fsync of their own. See docs/design/decisions/048-small-blobs.md. A pending blob becomes:
  * - flushed: the file and folder are synced, the file is verified, and then the row is deleted;
  * - deleted: the row is deleted together with the record;
  * - damaged: the row is retained for `reinstate`.
@@ -12,20 +12,20 @@ import { dirname } from 'node:path';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { Limit } from '../runtime/waiting/limit.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { BlobId, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
-import { type Disk, writeSealed } from './disk.js';
-import type { Keeping } from './keeping.js';
-import { describeSmall } from './manifest.js';
+import type { BlobDeletionLock } from './deletion-lock.js';
+import { type DiskOperations, writeReadOnlyFile } from './disk.js';
+import { hashSmallBlob } from './manifest.js';
 
-export const NOT_REMADE = 'its file could not be recreated';
-export const SETTLE_MS = 60_000;
+export const RECREATE_FAILED_REASON = 'its file could not be recreated';
+export const SMALL_BLOB_SYNC_DELAY_MS = 60_000;
 /**
  * Limits on unsynced small blobs, which bound startup and shutdown work. Flushing starts at half the limit. Above the
  * limit, each new file is synced immediately.
  */
-export const BACKLOG_MAX = { blobs: 16_384, bytes: 64 * 2 ** 20 };
+export const SYNC_BACKLOG_MAX = { blobs: 16_384, bytes: 64 * 2 ** 20 };
 /** Time limit for flushing at shutdown. Remaining files are flushed at the next start. */
 const STOP_MS = 5000;
 /** Maximum number of blobs per flush round. A round shares its folder syncs and one store batch. */
@@ -33,10 +33,10 @@ const ROUND_MAX = 2048;
 /** Maximum concurrent fsyncs. Node has four I/O threads, and the store needs one. */
 const SYNC_CONCURRENCY = 3;
 
-export interface BacklogDeps {
+export interface SmallBlobSyncQueueDeps {
   index: Pick<BlobIndex, 'has' | 'size' | 'noteDamage' | 'rowIds' | 'row' | 'dropRows'>;
-  keeping: Pick<Keeping, 'whileKept'>;
-  disk: Disk;
+  keeping: Pick<BlobDeletionLock, 'whileKept'>;
+  disk: DiskOperations;
   path: (id: BlobId) => string;
   tempFile: () => string;
   clock: Clock;
@@ -47,19 +47,19 @@ interface Entry extends BlobRef {
   dueMs: number;
 }
 
-export class Backlog {
+export class SmallBlobSyncQueue {
   /** Unsynced blobs, oldest first. */
   private readonly entries = new Map<BlobId, Entry>();
   private bytes = 0;
-  private readonly syncs = new Limit(SYNC_CONCURRENCY);
+  private readonly syncs = new Semaphore(SYNC_CONCURRENCY);
   private cancelTimer: Cancel | undefined;
   private flushing: Promise<void> | undefined;
   private pausedUntilMs = Number.NEGATIVE_INFINITY;
   private stopByMs: number | undefined;
 
   constructor(
-    private readonly deps: BacklogDeps,
-    private readonly max = BACKLOG_MAX,
+    private readonly deps: SmallBlobSyncQueueDeps,
+    private readonly max = SYNC_BACKLOG_MAX,
   ) {}
 
   get hasRoom(): boolean {
@@ -69,7 +69,7 @@ export class Backlog {
   /** Queues a blob for syncing, after its file was written and its record and content row were committed. */
   add({ blob, size }: BlobRef): void {
     this.forget(blob);
-    this.entries.set(blob, { blob, size, dueMs: this.deps.clock.monotonic() + SETTLE_MS });
+    this.entries.set(blob, { blob, size, dueMs: this.deps.clock.monotonic() + SMALL_BLOB_SYNC_DELAY_MS });
     this.bytes += size;
     this.schedule();
   }
@@ -99,7 +99,7 @@ export class Backlog {
     }
     const failed = await this.flush(found);
     for (const { blob, size } of failed) {
-      index.noteDamage({ id: blob, size, reason: NOT_REMADE });
+      index.noteDamage({ id: blob, size, reason: RECREATE_FAILED_REASON });
     }
   }
 
@@ -128,12 +128,12 @@ export class Backlog {
         this.flushing = undefined;
         // After a failure, let the next blob restart the timer, since it proves that the disk is writable. A full
         // backlog receives no blobs, so it retries by itself.
-        if (!succeeded) this.pausedUntilMs = clock.monotonic() + SETTLE_MS;
+        if (!succeeded) this.pausedUntilMs = clock.monotonic() + SMALL_BLOB_SYNC_DELAY_MS;
         if (succeeded || !this.hasRoom) this.schedule();
       });
     };
     if (this.isFilledTo(0.5) && clock.monotonic() >= this.pausedUntilMs) begin();
-    else this.cancelTimer ??= clock.after(SETTLE_MS, begin);
+    else this.cancelTimer ??= clock.after(SMALL_BLOB_SYNC_DELAY_MS, begin);
   }
 
   /** Flushes all blobs that are due. Returns false if one could not be flushed. */
@@ -199,12 +199,12 @@ export class Backlog {
   private async syncFile(ref: BlobRef): Promise<void> {
     const { keeping, index, disk, path, tempFile, log } = this.deps;
     const { blob } = ref;
-    if (await syncIfWhole(path(blob), ref)) return;
+    if (await syncAndVerifyFile(path(blob), ref)) return;
     // Block deletion meanwhile: the next start would restore a deleted blob whose file had been recreated.
     await keeping.whileKept(blob, async () => {
       const bytes = await index.row(blob);
       if (bytes === undefined) return;
-      await remake(disk, { file: path(blob), aside: tempFile(), bytes });
+      await recreateBlobFile(disk, { file: path(blob), aside: tempFile(), bytes });
       log.info({ blob }, 'recreated a small blob file from the store');
     });
   }
@@ -214,13 +214,13 @@ export class Backlog {
  * Syncs a file and returns whether it matches the blob. An fsync alone is not enough, because the OS forgets a failed
  * write when it evicts the pages.
  */
-export async function syncIfWhole(path: string, { blob, size }: BlobRef): Promise<boolean> {
+export async function syncAndVerifyFile(path: string, { blob, size }: BlobRef): Promise<boolean> {
   try {
     const file = await open(path, 'r');
     try {
       await file.sync();
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(size + 1), 0, size + 1, 0);
-      return describeSmall(buffer.subarray(0, bytesRead)).blob === blob;
+      return hashSmallBlob(buffer.subarray(0, bytesRead)).blob === blob;
     } finally {
       await file.close();
     }
@@ -230,12 +230,12 @@ export async function syncIfWhole(path: string, { blob, size }: BlobRef): Promis
 }
 
 /** Atomically replaces a file with synced content, via the temporary path `aside`. The caller must sync the folder. */
-export async function remake(
-  disk: Pick<Disk, 'write'>,
+export async function recreateBlobFile(
+  disk: Pick<DiskOperations, 'write'>,
   { file, aside, bytes }: { file: string; aside: string; bytes: Uint8Array },
 ): Promise<void> {
   try {
-    await writeSealed(disk, aside, bytes);
+    await writeReadOnlyFile(disk, aside, bytes);
     await rename(aside, file);
   } catch (error) {
     await rm(aside, { force: true }).catch(() => {});

@@ -9,7 +9,7 @@ export class Bitmap {
   ) {}
 
   static empty(length: number): Bitmap {
-    return new Bitmap(length, new Uint8Array(bitmapBytes(length)), 0);
+    return new Bitmap(length, new Uint8Array(getBitmapByteLength(length)), 0);
   }
 
   static of(length: number, present: Iterable<number>): Bitmap {
@@ -20,7 +20,7 @@ export class Bitmap {
 
   /** Parses a serialised bitmap. Returns undefined if the bytes are not valid for that length. */
   static parse(length: number, bytes: Uint8Array): Bitmap | undefined {
-    if (bytes.length !== bitmapBytes(length)) return undefined;
+    if (bytes.length !== getBitmapByteLength(length)) return undefined;
     const spare = bytes.length * 8 - length;
     if (spare > 0 && (bytes[bytes.length - 1] as number) >>> (8 - spare) !== 0) return undefined;
     let set = 0;
@@ -73,6 +73,6 @@ export class Bitmap {
   }
 }
 
-export function bitmapBytes(length: number): number {
+export function getBitmapByteLength(length: number): number {
   return Math.ceil(length / 8);
 }

@@ -5,16 +5,16 @@
  */
 import { z } from 'zod';
 import type { Store, StoreOp } from '../runtime/store/store.js';
-import type { BlobId, BlobRef, DamagedBlob, KeptBlob } from './blob.js';
+import type { BlobId, BlobRef, DamagedBlob, RetainedBlob } from './blob.js';
 import { blobErrors } from './errors.js';
-import { describeSmall, manifestLength } from './manifest.js';
-import type { SmallFiles } from './small-files.js';
+import { hashSmallBlob, manifestLength } from './manifest.js';
+import type { SmallFileIo } from './small-files.js';
 
 export const BLOB_NAMESPACE = 'blob';
 export const MANIFEST_NAMESPACE = 'blob-manifest';
-export const BYTES_NAMESPACE = 'blob-bytes';
+export const BLOB_CONTENT_NAMESPACE = 'blob-bytes';
 /** Maximum size of a small blob, for which writing the content twice is cheaper than syncing its file and folder. */
-export const SMALL_BYTES_MAX = 32 * 1024;
+export const SMALL_BLOB_BYTES_MAX = 32 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 /** Minimum interval between updates of a blob's retention timestamp. */
 const RENEWAL_INTERVAL_MS = 60_000;
@@ -35,9 +35,9 @@ export interface NewBlob extends BlobRef {
   bytes?: Uint8Array;
 }
 
-export interface IndexDeps {
+export interface BlobIndexDeps {
   store: Pick<Store, 'get' | 'iterate' | 'commit'> & Partial<Pick<Store, 'getSync'>>;
-  files?: Pick<SmallFiles, 'either'>;
+  files?: Pick<SmallFileIo, 'either'>;
 }
 
 export class BlobIndex {
@@ -45,9 +45,9 @@ export class BlobIndex {
   private readonly damages = new Map<BlobId, DamagedBlob>();
   private total = 0;
 
-  private constructor(private readonly deps: IndexDeps) {}
+  private constructor(private readonly deps: BlobIndexDeps) {}
 
-  static async load(deps: IndexDeps): Promise<BlobIndex> {
+  static async load(deps: BlobIndexDeps): Promise<BlobIndex> {
     const index = new BlobIndex(deps);
     for await (const [id, value] of deps.store.iterate(BLOB_NAMESPACE)) {
       const record = readRecord(id, value);
@@ -89,7 +89,7 @@ export class BlobIndex {
   async record(blobs: readonly NewBlob[], addedAt: number): Promise<void> {
     const ops: StoreOp[] = [];
     for (const { blob, size, manifest, bytes } of blobs) {
-      if (bytes !== undefined) ops.push({ ns: BYTES_NAMESPACE, key: blob, value: bytes });
+      if (bytes !== undefined) ops.push({ ns: BLOB_CONTENT_NAMESPACE, key: blob, value: bytes });
       ops.push({ ns: BLOB_NAMESPACE, key: blob, value: JSON.stringify({ size, addedAt, state: 'here' }) });
       for (let start = 0, piece = 0; start < manifest.length; start += PIECE_BYTES, piece++) {
         const value = manifest.subarray(start, start + PIECE_BYTES);
@@ -118,16 +118,17 @@ export class BlobIndex {
 
   /** Returns a small blob's content from its store row. Undefined if there is no row or it does not match the id. */
   async row(id: BlobId): Promise<Uint8Array | undefined> {
-    const bytes = await this.deps.store.get(BYTES_NAMESPACE, id);
-    return bytes !== undefined && describeSmall(bytes).blob === id ? bytes : undefined;
+    const bytes = await this.deps.store.get(BLOB_CONTENT_NAMESPACE, id);
+    return bytes !== undefined && hashSmallBlob(bytes).blob === id ? bytes : undefined;
   }
 
   async *rowIds(): AsyncGenerator<BlobId, void, undefined> {
-    for await (const [id] of this.deps.store.iterate(BYTES_NAMESPACE)) yield id;
+    for await (const [id] of this.deps.store.iterate(BLOB_CONTENT_NAMESPACE)) yield id;
   }
 
   async dropRows(ids: readonly BlobId[]): Promise<void> {
-    if (ids.length > 0) await this.deps.store.commit(ids.map((key) => ({ ns: BYTES_NAMESPACE, key, delete: true })));
+    if (ids.length > 0)
+      await this.deps.store.commit(ids.map((key) => ({ ns: BLOB_CONTENT_NAMESPACE, key, delete: true })));
   }
 
   /** Returns when the blob was stored or its retention was last renewed. Undefined if the blob is absent. */
@@ -191,7 +192,7 @@ export class BlobIndex {
   }
 
   /** Lists blobs in id order. Blobs added during iteration may or may not be included. */
-  async *list(after?: BlobId): AsyncGenerator<KeptBlob, void, undefined> {
+  async *list(after?: BlobId): AsyncGenerator<RetainedBlob, void, undefined> {
     const range = after === undefined ? {} : { gt: after };
     for await (const [blob, value] of this.deps.store.iterate(BLOB_NAMESPACE, range)) {
       const size = this.sizes.get(blob);
@@ -203,7 +204,7 @@ export class BlobIndex {
   private get(ns: string, key: string, blobSize: number): Promise<Uint8Array | undefined> {
     const { store, files } = this.deps;
     const inThread = () => store.get(ns, key);
-    if (blobSize > SMALL_BYTES_MAX || store.getSync === undefined || files === undefined) return inThread();
+    if (blobSize > SMALL_BLOB_BYTES_MAX || store.getSync === undefined || files === undefined) return inThread();
     // Fall back to the asynchronous `get`, which waits if the store is being reopened.
     return files.either(() => store.getSync?.(ns, key), inThread).catch(inThread);
   }
@@ -216,13 +217,13 @@ export class BlobIndex {
 }
 
 /** Returns the blob, intact or damaged, that a store row records. Undefined if the row is not a blob record. */
-export function recordedBlob({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
+export function parseBlobRecordRow({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
   return ns === BLOB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
 }
 
 /** Returns the id of the small blob whose content a store row holds. Undefined for other rows. */
-export function blobInRow({ ns, key }: { ns: string; key: string }): BlobId | undefined {
-  return ns === BYTES_NAMESPACE ? key : undefined;
+export function getContentRowBlobId({ ns, key }: { ns: string; key: string }): BlobId | undefined {
+  return ns === BLOB_CONTENT_NAMESPACE ? key : undefined;
 }
 
 function pieceKey(id: BlobId, piece: number): string {
@@ -239,7 +240,7 @@ function readRecord(id: BlobId, value: Uint8Array): BlobRecord {
 
 function removalOps(id: BlobId, size: number): StoreOp[] {
   const ops: StoreOp[] = [{ ns: BLOB_NAMESPACE, key: id, delete: true }];
-  if (size <= SMALL_BYTES_MAX) ops.push({ ns: BYTES_NAMESPACE, key: id, delete: true });
+  if (size <= SMALL_BLOB_BYTES_MAX) ops.push({ ns: BLOB_CONTENT_NAMESPACE, key: id, delete: true });
   for (let start = 0, piece = 0; start < manifestLength(size); start += PIECE_BYTES, piece++) {
     ops.push({ ns: MANIFEST_NAMESPACE, key: pieceKey(id, piece), delete: true });
   }

@@ -14,37 +14,37 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
-import { Limit } from '../runtime/waiting/limit.js';
-import { Backlog } from './backlog.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { SmallBlobSyncQueue } from './backlog.js';
 import type {
   BlobFile,
+  BlobHashedCallback,
   BlobId,
+  BlobManifest,
+  BlobRecheckResult,
   BlobRef,
   BlobStore,
   DamagedBlob,
-  KeptBlob,
-  Manifest,
-  OnComing,
-  OnNamed,
+  IncomingBlobCallback,
   PartialBlob,
-  Reinstated,
+  RetainedBlob,
 } from './blob.js';
-import { BlobIndex, type IndexDeps, SMALL_BYTES_MAX } from './blob-index.js';
-import { DirectWrites, suitsDirectWrites } from './direct-writes.js';
-import { type Disk, errnoOf, systemDisk } from './disk.js';
+import { BlobCommitter } from './blob-committer.js';
+import { BlobIndex, type BlobIndexDeps, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
+import { type Bucket, BucketBlobStorage } from './bucket-storage.js';
+import { BlobDeletionLock } from './deletion-lock.js';
+import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
+import { type DiskOperations, getErrnoCode, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
-import { Intake } from './intake.js';
-import { Integrity } from './integrity.js';
-import { Keeping } from './keeping.js';
+import { BlobImporter } from './intake.js';
+import { BlobIntegrityChecker } from './integrity.js';
 import { parseManifest, verifyManifest } from './manifest.js';
-import { type Bucket, Offsite } from './offsite.js';
-import { PartialFile, type PartialPaths, presentBytes, readProgress } from './partial.js';
-import { readFully, recover, reinstate } from './recover.js';
-import { Shelf } from './shelf.js';
-import { Siblings } from './siblings.js';
-import { SmallFiles } from './small-files.js';
-import { SmallPartial } from './small-partial.js';
-import { type Reservation, Space, type SpaceOptions } from './space.js';
+import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
+import { readFully, recoverBlobStore, restoreBlobIfIntact } from './recover.js';
+import { SharedFolderImporter } from './shared-folder-importer.js';
+import { SmallFileIo } from './small-files.js';
+import { InMemoryPartialBlob } from './small-partial.js';
+import { type DiskSpaceOptions, type DiskSpaceReservation, DiskSpaceTracker } from './space.js';
 
 const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
@@ -54,17 +54,17 @@ const WRITE_CONCURRENCY = 32;
 const DIRECT_BYTES_MIN = 16 * 1024 * 1024;
 
 export interface BlobStoreDeps {
-  store: IndexDeps['store'];
+  store: BlobIndexDeps['store'];
   clock: Clock;
   log: Logger;
   random: Random;
   /** Replaces the real disk, for tests that simulate a full one. */
-  disk?: Disk;
+  disk?: DiskOperations;
   /** Object storage for the blobs. If set, the folder is only a cache, and a blob's path may not exist. */
   bucket?: Bucket | undefined;
 }
 
-export interface BlobStoreOptions extends SpaceOptions {
+export interface BlobStoreOptions extends DiskSpaceOptions {
   folder: string;
   /** Maximum size of the local cache in bytes, if a bucket is used. */
   cacheBytes?: number;
@@ -77,21 +77,30 @@ export interface BlobStoreOptions extends SpaceOptions {
 /** Opens the blob store, creating its folder if necessary and reconciling files with records after a crash. */
 export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptions): Promise<BlobStore> {
   const folder = resolve(options.folder);
-  const files = new SmallFiles(deps.clock);
-  const disk: Disk = deps.disk ?? { ...systemDisk, create: (path, bytes) => files.create(path, bytes) };
+  const files = new SmallFileIo(deps.clock);
+  const disk: DiskOperations = deps.disk ?? { ...systemDisk, create: (path, bytes) => files.create(path, bytes) };
   const index = await BlobIndex.load({ store: deps.store, files });
-  const keeping = new Keeping({ index, clock: deps.clock });
+  const keeping = new BlobDeletionLock({ index, clock: deps.clock });
   const { bucket, clock, random, log } = deps;
   const path = (id: BlobId): string => shelf.path(id);
   const offsite =
-    bucket && new Offsite({ bucket, index, path, clock, log }, { cacheBytes: options.cacheBytes ?? CACHE_BYTES });
-  const backlog: Backlog = new Backlog({ index, keeping, disk, path, tempFile: () => shelf.tempFile(), clock, log });
+    bucket &&
+    new BucketBlobStorage({ bucket, index, path, clock, log }, { cacheBytes: options.cacheBytes ?? CACHE_BYTES });
+  const backlog: SmallBlobSyncQueue = new SmallBlobSyncQueue({
+    index,
+    keeping,
+    disk,
+    path,
+    tempFile: () => shelf.tempFile(),
+    clock,
+    log,
+  });
   // Fsync cannot be deferred if other nodes hard-link the file, or if it is uploaded to a bucket before it is recorded.
   const create = bucket === undefined && options.shared === undefined ? disk.create?.bind(disk) : undefined;
   const small = create && { backlog, create };
-  const shelf = new Shelf({ index, keeping, disk, clock, random, log, offsite, small }, folder);
+  const shelf = new BlobCommitter({ index, keeping, disk, clock, random, log, offsite, small }, folder);
   await shelf.createFolders();
-  const bucketOnly = await recover({ index, shelf, backlog, clock, log, offsite }, folder);
+  const bucketOnly = await recoverBlobStore({ index, shelf, backlog, clock, log, offsite }, folder);
   if (offsite !== undefined) {
     offsite.start([...index.ids()].filter((id) => !bucketOnly.has(id)));
     shelf.onAdded(({ blob }) => offsite.added(blob));
@@ -114,19 +123,19 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
 }
 
 class FileBlobStore implements BlobStore {
-  private readonly space: Space;
+  private readonly space: DiskSpaceTracker;
   private readonly partials = new Map<BlobId, PartialBlob | undefined>();
-  private readonly writes = new Limit(WRITE_CONCURRENCY);
-  private readonly direct: DirectWrites | undefined;
-  private readonly intake: Intake;
+  private readonly writes = new Semaphore(WRITE_CONCURRENCY);
+  private readonly direct: DirectIoWriter | undefined;
+  private readonly intake: BlobImporter;
   readonly open?: (id: BlobId) => Promise<BlobFile>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
-  readonly verify?: Integrity['verify'];
-  readonly wasDamaged?: Integrity['wasDamaged'];
-  private readonly integrity?: Integrity;
-  readonly siblings?: Siblings;
-  readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: OnComing) => Promise<boolean>;
+  readonly verify?: BlobIntegrityChecker['verify'];
+  readonly wasDamaged?: BlobIntegrityChecker['wasDamaged'];
+  private readonly integrity?: BlobIntegrityChecker;
+  readonly siblings?: SharedFolderImporter;
+  readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: IncomingBlobCallback) => Promise<boolean>;
   /** Quarantines in progress. A new copy of the blob waits for them, so that its file is not quarantined too. */
   private readonly quarantining = new Map<BlobId, Promise<void>>();
   private stopped = false;
@@ -134,25 +143,25 @@ class FileBlobStore implements BlobStore {
 
   constructor(
     private readonly deps: BlobStoreDeps & {
-      disk: Disk;
-      files: SmallFiles;
+      disk: DiskOperations;
+      files: SmallFileIo;
       index: BlobIndex;
-      keeping: Keeping;
-      shelf: Shelf;
-      backlog: Backlog;
-      offsite: Offsite | undefined;
+      keeping: BlobDeletionLock;
+      shelf: BlobCommitter;
+      backlog: SmallBlobSyncQueue;
+      offsite: BucketBlobStorage | undefined;
     },
     private readonly options: BlobStoreOptions,
   ) {
     const { disk, index, offsite } = deps;
     // Skip direct I/O with a bucket: the upload reads the file back from the page cache immediately.
-    this.direct = offsite === undefined && suitsDirectWrites(options.folder) ? new DirectWrites(disk) : undefined;
+    this.direct = offsite === undefined && supportsDirectWrites(options.folder) ? new DirectIoWriter(disk) : undefined;
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
       this.comparison = () => offsite.comparison;
     } else {
-      const integrity = new Integrity(this, deps.clock);
+      const integrity = new BlobIntegrityChecker(this, deps.clock);
       this.integrity = integrity;
       this.wasDamaged = (...args) => integrity.wasDamaged(...args);
       this.verify = (...args) => integrity.verify(...args);
@@ -161,7 +170,7 @@ class FileBlobStore implements BlobStore {
         this.quarantining.get(id) ?? (this.has(id) ? integrity.verify(id, 'job') : undefined);
     }
     if (options.shared !== undefined) {
-      const siblings = new Siblings(
+      const siblings = new SharedFolderImporter(
         { ...deps, tempFile: () => deps.shelf.tempFile(), copy: (...args) => this.intake.copyAside(...args) },
         options.folder,
       );
@@ -169,11 +178,11 @@ class FileBlobStore implements BlobStore {
       this.takeFromSibling = (...args) => siblings.take(...args);
       deps.shelf.onAdded((ref) => void this.track(siblings.added(ref)));
     }
-    this.space = new Space(
+    this.space = new DiskSpaceTracker(
       { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },
       options,
     );
-    this.intake = new Intake({ ...deps, space: this.space, writes: this.writes }, options.folder);
+    this.intake = new BlobImporter({ ...deps, space: this.space, writes: this.writes }, options.folder);
   }
 
   has(id: BlobId): boolean {
@@ -189,14 +198,14 @@ class FileBlobStore implements BlobStore {
     return this.deps.shelf.path(id);
   }
 
-  async manifest(id: BlobId): Promise<Manifest> {
+  async manifest(id: BlobId): Promise<BlobManifest> {
     return parseManifest(await this.deps.index.manifestBytes(id), id);
   }
 
   async readSmall(id: BlobId): Promise<Uint8Array | undefined> {
     const { index, shelf, files, offsite } = this.deps;
     const size = index.size(id);
-    if (size === undefined || size > SMALL_BYTES_MAX) return undefined;
+    if (size === undefined || size > SMALL_BLOB_BYTES_MAX) return undefined;
     offsite?.used(id);
     return files.read(shelf.path(id), size).catch(() => undefined);
   }
@@ -205,7 +214,7 @@ class FileBlobStore implements BlobStore {
     return this.deps.index.damaged();
   }
 
-  list(after?: BlobId): AsyncIterable<KeptBlob> {
+  list(after?: BlobId): AsyncIterable<RetainedBlob> {
     return this.deps.index.list(after);
   }
 
@@ -217,7 +226,7 @@ class FileBlobStore implements BlobStore {
     this.deps.keeping.refer(ids);
   }
 
-  remove(id: BlobId, canDelete: (kept: KeptBlob) => Promise<boolean>): Promise<boolean> {
+  remove(id: BlobId, canDelete: (kept: RetainedBlob) => Promise<boolean>): Promise<boolean> {
     if (this.stopped) return Promise.resolve(false);
     const size = this.size(id) ?? 0;
     return this.track(this.deps.keeping.remove(id, canDelete, () => this.deleteFile(id, size)));
@@ -255,7 +264,7 @@ class FileBlobStore implements BlobStore {
     return this.track(this.intake.put(source, options));
   }
 
-  adopt(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
+  adopt(file: string, signal?: AbortSignal, onNamed?: BlobHashedCallback): Promise<BlobRef> {
     return this.track(this.intake.adopt(file, signal, onNamed));
   }
 
@@ -271,8 +280,8 @@ class FileBlobStore implements BlobStore {
     return this.track(work);
   }
 
-  reinstate(id: BlobId): Promise<Reinstated> {
-    return this.track(reinstate(this.deps, id));
+  reinstate(id: BlobId): Promise<BlobRecheckResult> {
+    return this.track(restoreBlobIfIntact(this.deps, id));
   }
 
   async *read(id: BlobId, range?: { start: number; end: number }): AsyncGenerator<Uint8Array, void, undefined> {
@@ -323,18 +332,18 @@ class FileBlobStore implements BlobStore {
     if (this.has(id)) throw blobErrors('exists', { blob: id });
     if (this.partials.has(id)) throw blobErrors('busy', { blob: id });
     this.partials.set(id, undefined);
-    let reservation: Reservation | undefined;
+    let reservation: DiskSpaceReservation | undefined;
     try {
-      if (manifest.size <= SMALL_BYTES_MAX) return await this.openSmall(id, manifest, manifestBytes);
-      const paths: PartialPaths =
+      if (manifest.size <= SMALL_BLOB_BYTES_MAX) return await this.openSmall(id, manifest, manifestBytes);
+      const paths: PartialBlobPaths =
         manifest.chunks.length <= 1
           ? { data: this.deps.shelf.tempFile(), bitmap: undefined }
           : { data: join(this.options.folder, 'partial', `${id}.data`), bitmap: this.bitmapPath(id) };
-      const progress = await readProgress(paths, manifest);
-      reservation = await this.reserveCopy(manifest.size - presentBytes(progress, manifest.size));
+      const progress = await readSavedChunkBitmap(paths, manifest);
+      reservation = await this.reserveCopy(manifest.size - countReceivedBytes(progress, manifest.size));
       const { disk, shelf } = this.deps;
       const direct = isCold && manifest.size >= DIRECT_BYTES_MIN ? this.direct : undefined;
-      const partial = new PartialFile(
+      const partial = new PartialBlobFile(
         { disk, shelf, writes: this.writes, direct, closed: () => this.partials.delete(id) },
         id,
         manifest,
@@ -352,19 +361,24 @@ class FileBlobStore implements BlobStore {
     }
   }
 
-  private async openSmall(id: BlobId, manifest: Manifest, manifestBytes: Uint8Array): Promise<PartialBlob> {
+  private async openSmall(id: BlobId, manifest: BlobManifest, manifestBytes: Uint8Array): Promise<PartialBlob> {
     const reservation = await this.reserveCopy(manifest.size);
     const closed = () => {
       reservation.release();
       this.partials.delete(id);
     };
-    const partial = new SmallPartial({ shelf: this.deps.shelf, closed }, id, manifest, new Uint8Array(manifestBytes));
+    const partial = new InMemoryPartialBlob(
+      { shelf: this.deps.shelf, closed },
+      id,
+      manifest,
+      new Uint8Array(manifestBytes),
+    );
     this.partials.set(id, partial);
     return partial;
   }
 
   /** Reserves space for a replica. If space is short, deletes idle partial fetches, oldest first. */
-  private async reserveCopy(bytes: number): Promise<Reservation> {
+  private async reserveCopy(bytes: number): Promise<DiskSpaceReservation> {
     try {
       return this.space.reserve(bytes, 'copy');
     } catch (error) {
@@ -402,7 +416,7 @@ class FileBlobStore implements BlobStore {
     try {
       await rename(this.deps.shelf.path(id), this.deps.shelf.quarantinePath(id));
     } catch (error) {
-      if (errnoOf(error) !== 'ENOENT') throw error;
+      if (getErrnoCode(error) !== 'ENOENT') throw error;
     }
   }
 
@@ -428,7 +442,7 @@ class FileBlobStore implements BlobStore {
       offsite?.used(id);
       return file;
     } catch (error) {
-      if (errnoOf(error) !== 'ENOENT') throw error;
+      if (getErrnoCode(error) !== 'ENOENT') throw error;
       const size = this.size(id);
       // The blob was deleted after it was requested.
       if (size === undefined) throw blobErrors('not-found', { blob: id });

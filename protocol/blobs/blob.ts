@@ -1,5 +1,5 @@
 /** Public types for blobs: immutable files identified by the hash of their manifest. */
-import type { Part } from '../runtime/lifecycle.js';
+import type { LifecycleService } from '../runtime/lifecycle.js';
 
 /** A blob's content address: the base32 CIDv1 of its manifest, with the raw codec and BLAKE3 (0x1e). */
 export type BlobId = string;
@@ -10,15 +10,15 @@ export interface BlobRef {
   size: number;
 }
 
-export interface KeptBlob extends BlobRef {
+export interface RetainedBlob extends BlobRef {
   /** When the blob was stored, or last confirmed to a caller that relies on it, in Unix milliseconds. */
   keptAt: number;
 }
 
 /** One buffer, or a list of buffers as received from the network, which can be hashed and written without copying. */
-export type Bytes = Uint8Array | readonly Uint8Array[];
+export type BufferOrBuffers = Uint8Array | readonly Uint8Array[];
 
-export interface Manifest {
+export interface BlobManifest {
   size: number;
   /** Always 1 MiB, because identical content must have identical ids. */
   chunkSize: number;
@@ -29,14 +29,14 @@ export interface Manifest {
 /** A blob that is being received. Its verified chunks survive a restart. */
 export interface PartialBlob {
   readonly id: BlobId;
-  readonly manifest: Manifest;
+  readonly manifest: BlobManifest;
   has(chunk: number): boolean;
   missing(): number[];
   /**
    * Verifies and writes a chunk.
    * @throws `blobs/wrong-bytes`, without writing anything
    */
-  write(chunk: number, bytes: Bytes): Promise<void>;
+  write(chunk: number, bytes: BufferOrBuffers): Promise<void>;
   /**
    * Reads and re-verifies a received chunk. Returns undefined once the finished file has been moved into the store.
    * @throws `blobs/damaged` if the chunk was corrupted on disk; it then counts as missing
@@ -52,7 +52,7 @@ export interface PartialBlob {
 }
 
 /** Read access to a blob while it is still being fetched. */
-export interface ComingBlob {
+export interface IncomingBlob {
   /**
    * Returns a verified chunk, fetching it with priority if necessary. Undefined once the whole blob is in the store.
    * @throws The fetch's error, or the signal's reason
@@ -61,7 +61,7 @@ export interface ComingBlob {
 }
 
 /** Called when a blob's manifest has arrived, so that reading can start during the fetch. */
-export type OnComing = (incoming: ComingBlob) => void;
+export type IncomingBlobCallback = (incoming: IncomingBlob) => void;
 
 /** A readable handle to a blob's file or bucket object. */
 export interface BlobFile {
@@ -75,15 +75,15 @@ export interface DamagedBlob {
   reason: string;
 }
 
-export type Reinstated = 'whole' | 'wrong' | 'unreadable';
+export type BlobRecheckResult = 'whole' | 'wrong' | 'unreadable';
 
 /** Called with a file's blob id before the file is moved into the store. If it throws, the file is not moved. */
-export type OnNamed = (ref: BlobRef) => void;
+export type BlobHashedCallback = (ref: BlobRef) => void;
 
 /** The consumer for which a blob is verified. A job can wait for a full check; a download or preview cannot. */
-export type BlobUser = 'job' | 'reader';
+export type BlobConsumerKind = 'job' | 'reader';
 
-export interface BlobStore extends Part {
+export interface BlobStore extends LifecycleService {
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
   /**
@@ -105,8 +105,8 @@ export interface BlobStore extends Part {
    * copy.
    * @throws The signal's reason
    */
-  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: OnComing): Promise<boolean>;
-  manifest(id: BlobId): Promise<Manifest>;
+  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: IncomingBlobCallback): Promise<boolean>;
+  manifest(id: BlobId): Promise<BlobManifest>;
   /** Fast, unverified read of a small blob. If it returns undefined, use `read`, which reports any error. */
   readSmall?(id: BlobId): Promise<Uint8Array | undefined>;
   /**
@@ -118,7 +118,7 @@ export interface BlobStore extends Part {
    * Moves a closed file into the store, by renaming it or, across file systems, by copying it.
    * @throws `blobs/not-a-file` (a symbolic link or folder), `blobs/changed`
    */
-  adopt(file: string, signal?: AbortSignal, onHashed?: OnNamed): Promise<BlobRef>;
+  adopt(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback): Promise<BlobRef>;
   /**
    * Reads a blob, or the range from `start` to `end` (exclusive).
    * @throws `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`
@@ -133,7 +133,7 @@ export interface BlobStore extends Part {
    * Whether the blob's file is present and intact (integrity.ts). A damaged file is quarantined so that it can be
    * fetched again. Callers share one check, so `signal` should abort only at shutdown. Not available with a bucket.
    */
-  verify?(id: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean>;
+  verify?(id: BlobId, user: BlobConsumerKind, signal?: AbortSignal): Promise<boolean>;
   /**
    * Whether any of a job's input blobs is damaged, or was damaged and replaced in the last `ranMs`. Not available with
    * a bucket.
@@ -142,11 +142,11 @@ export interface BlobStore extends Part {
   /** Quarantines a damaged blob, so that it is no longer served and can be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Re-verifies a damaged blob's file, and serves the blob again if the file is intact. */
-  reinstate(id: BlobId): Promise<Reinstated>;
+  reinstate(id: BlobId): Promise<BlobRecheckResult>;
   /** Lists the blobs that must be fetched again because they are quarantined or their file is missing. */
   damaged(): readonly DamagedBlob[];
   /** Lists blobs in id order, starting after the given id. */
-  list(after?: BlobId): AsyncIterable<KeptBlob>;
+  list(after?: BlobId): AsyncIterable<RetainedBlob>;
   /**
    * Returns which of the blobs are present, and durably restarts their retention period so that the caller can rely on
    * them.
@@ -158,7 +158,7 @@ export interface BlobStore extends Part {
    * Deletes a blob if `canDelete` agrees and the blob is not stored, confirmed or referenced meanwhile. Returns whether
    * it was deleted. A crash leaves the blob either intact or deleted.
    */
-  remove(id: BlobId, canDelete: (kept: KeptBlob) => Promise<boolean>): Promise<boolean>;
+  remove(id: BlobId, canDelete: (kept: RetainedBlob) => Promise<boolean>): Promise<boolean>;
   /** Deletes a blob's quarantined and partial files. Returns false if the blob is stored or being fetched. */
   removeRemnants?(id: BlobId): Promise<boolean>;
   /** Suspends all deletions, for a backup. Call the returned function exactly once to resume them. */

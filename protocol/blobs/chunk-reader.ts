@@ -5,11 +5,11 @@
 import { open } from 'node:fs/promises';
 import type { ByteStream } from '../runtime/p2p/host.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobFile, BlobId, BlobStore, Manifest } from './blob.js';
-import { errnoOf } from './disk.js';
+import type { BlobFile, BlobId, BlobManifest, BlobStore } from './blob.js';
+import { getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
-import type { Piece } from './frames.js';
-import { chunkLength, chunkMatches } from './manifest.js';
+import type { ChunkMessage } from './frames.js';
+import { chunkLength, isValidChunk } from './manifest.js';
 import { readFully } from './recover.js';
 
 export type ReadableBlobs = Pick<BlobStore, 'path' | 'open' | 'readSmall' | 'manifest' | 'quarantine'>;
@@ -32,9 +32,9 @@ export class ChunkReader {
    * Reads and verifies one chunk.
    * @throws `blobs/not-found`, or `blobs/damaged` after quarantining the blob
    */
-  async read(id: BlobId, manifest: Manifest, chunk: number): Promise<Uint8Array> {
+  async read(id: BlobId, manifest: BlobManifest, chunk: number): Promise<Uint8Array> {
     const small = manifest.chunks.length === 1 ? await this.blobs.readSmall?.(id) : undefined;
-    if (small !== undefined && chunkMatches(manifest, chunk, small)) return small;
+    if (small !== undefined && isValidChunk(manifest, chunk, small)) return small;
     const blob = this.use(id);
     blob.reads += 1;
     try {
@@ -42,7 +42,7 @@ export class ChunkReader {
       // Read twice, so that a transient fault (memory, cable) does not quarantine what may be the last copy.
       for (let attempt = 0; attempt < 2; attempt++) {
         const bytes = await readOnce(blob, chunk, this.memoryFor(length));
-        if (bytes !== undefined && chunkMatches(manifest, chunk, bytes)) return bytes;
+        if (bytes !== undefined && isValidChunk(manifest, chunk, bytes)) return bytes;
       }
     } finally {
       blob.reads -= 1;
@@ -54,12 +54,12 @@ export class ChunkReader {
   }
 
   /**
-   * Returns an it-pipe transform, placed before `toPackets`, that recycles chunk buffers if the stream copies its
+   * Returns an it-pipe transform, placed before `batchIntoPackets`, that recycles chunk buffers if the stream copies its
    * writes. Fresh memory costs a page fault per 4 KiB.
    */
   reusing({ copiesWrites }: Pick<ByteStream, 'copiesWrites'>) {
     const { spare } = this;
-    return async function* (pieces: AsyncIterable<Piece>): AsyncGenerator<Piece, void, undefined> {
+    return async function* (pieces: AsyncIterable<ChunkMessage>): AsyncGenerator<ChunkMessage, void, undefined> {
       for await (const piece of pieces) {
         yield piece;
         const { content } = piece;
@@ -86,7 +86,7 @@ export class ChunkReader {
     if (this.current !== undefined) retire(this.current).catch(() => {});
     const opened: Promise<BlobFile> = this.blobs.open?.(id) ?? open(path, 'r');
     const file = opened.catch((error: unknown) => {
-      if (errnoOf(error) === 'ENOENT') return undefined;
+      if (getErrnoCode(error) === 'ENOENT') return undefined;
       throw error;
     });
     file.catch(() => {});

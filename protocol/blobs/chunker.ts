@@ -7,7 +7,7 @@ const FIRST_BUFFER_BYTES = 16 * 1024;
  * Splits a stream into 1 MiB chunks. All chunks share a buffer, so consume each before requesting the next. The buffer
  * starts small, because many small files may be stored concurrently.
  */
-export async function* chunksOf(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* splitIntoChunks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
   let buffer = new Uint8Array(FIRST_BUFFER_BYTES);
   let filled = 0;
   for await (const part of source) {
@@ -35,7 +35,10 @@ function ensureCapacity(buffer: Uint8Array<ArrayBuffer>, filled: number, needed:
 }
 
 /** Wraps an iterable so that it throws the signal's reason on abort, even while waiting for an item. */
-export async function* abortable<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, undefined> {
+export async function* makeIterableAbortable<T>(
+  source: AsyncIterable<T>,
+  signal: AbortSignal,
+): AsyncGenerator<T, void, undefined> {
   const iterator = source[Symbol.asyncIterator]();
   let ended = false;
   try {

@@ -4,10 +4,10 @@
  */
 import { constants, statfsSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import { Limit } from '../runtime/waiting/limit.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { Bytes } from './blob.js';
-import { type Disk, errnoOf } from './disk.js';
+import type { BufferOrBuffers } from './blob.js';
+import { type DiskOperations, getErrnoCode } from './disk.js';
 
 /** Maximum concurrent direct writes. Each blocks one of Node's four I/O threads, which syncs and commits also need. */
 const CONCURRENCY = 2;
@@ -21,12 +21,12 @@ const LOCAL_FILE_SYSTEMS = [0xef53, 0x58465342, 0x9123683e, 0x794c7630];
 /** Declared locally because Node's type definitions lack `WebAssembly`. */
 declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer } };
 
-export function suitsDirectWrites(folder: string): boolean {
+export function supportsDirectWrites(folder: string): boolean {
   return process.platform === 'linux' && LOCAL_FILE_SYSTEMS.includes(statfsSync(folder).type);
 }
 
-export class DirectWrites {
-  private readonly limit = new Limit(CONCURRENCY);
+export class DirectIoWriter {
+  private readonly limit = new Semaphore(CONCURRENCY);
   /** Unused page-aligned buffers, allocated when the first file is opened. */
   private free: Uint8Array[] | undefined;
   /**
@@ -35,7 +35,7 @@ export class DirectWrites {
    */
   private isUnsupported = false;
 
-  constructor(private readonly disk: Pick<Disk, 'write'>) {}
+  constructor(private readonly disk: Pick<DiskOperations, 'write'>) {}
 
   /** Opens an existing file for direct I/O. Returns undefined if the caller must use buffered writes. */
   async open(path: string): Promise<FileHandle | undefined> {
@@ -44,13 +44,13 @@ export class DirectWrites {
       this.free ??= alignedBuffers();
       return await open(path, constants.O_WRONLY | constants.O_DIRECT);
     } catch (error) {
-      this.isUnsupported = this.free === undefined || errnoOf(error) === 'EINVAL';
+      this.isUnsupported = this.free === undefined || getErrnoCode(error) === 'EINVAL';
       return undefined;
     }
   }
 
   /** Writes one full chunk without syncing. Returns false if the caller must use a buffered write instead. */
-  write(file: FileHandle, bytes: Bytes, position: number): Promise<boolean> {
+  write(file: FileHandle, bytes: BufferOrBuffers, position: number): Promise<boolean> {
     return this.limit.run(async () => {
       const buffer = this.isUnsupported ? undefined : this.free?.pop();
       if (buffer === undefined) return false;
@@ -63,7 +63,7 @@ export class DirectWrites {
         await this.disk.write(file, buffer, position);
         return true;
       } catch (error) {
-        if (errnoOf(error) !== 'EINVAL') throw error;
+        if (getErrnoCode(error) !== 'EINVAL') throw error;
         this.isUnsupported = true;
         return false;
       } finally {

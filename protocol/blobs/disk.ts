@@ -3,14 +3,14 @@ import { statfsSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { isDomainError } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
-import type { Bytes } from './blob.js';
+import type { BufferOrBuffers } from './blob.js';
 import { blobErrors } from './errors.js';
 
-export interface Disk {
+export interface DiskOperations {
   /** Bytes that this process may still write into the file system of `folder`. */
   freeBytes(folder: string): number;
   /** Writes all of `bytes` at `position`. */
-  write(file: FileHandle, bytes: Bytes, position: number): Promise<void>;
+  write(file: FileHandle, bytes: BufferOrBuffers, position: number): Promise<void>;
   /** Syncs a folder, so that earlier renames in it survive a power failure. */
   syncFolder(folder: string): Promise<void>;
   /**
@@ -22,7 +22,7 @@ export interface Disk {
   link?(file: string, name: string): Promise<void>;
 }
 
-export const systemDisk: Disk & Required<Pick<Disk, 'create'>> = {
+export const systemDisk: DiskOperations & Required<Pick<DiskOperations, 'create'>> = {
   freeBytes(folder) {
     const { bavail, bsize } = statfsSync(folder);
     return bavail * bsize;
@@ -42,7 +42,7 @@ export const systemDisk: Disk & Required<Pick<Disk, 'create'>> = {
   },
   syncFolder: syncPath,
   async create(path, bytes) {
-    const file = await open(path, 'wx', READ_ONLY);
+    const file = await open(path, 'wx', READ_ONLY_FILE_MODE);
     try {
       await fill(systemDisk, file, bytes).finally(() => file.close());
     } catch (error) {
@@ -52,16 +52,20 @@ export const systemDisk: Disk & Required<Pick<Disk, 'create'>> = {
   },
 };
 
-export const READ_ONLY = 0o444;
+export const READ_ONLY_FILE_MODE = 0o444;
 
-async function fill(disk: Pick<Disk, 'write'>, file: FileHandle, bytes: Bytes): Promise<void> {
+async function fill(disk: Pick<DiskOperations, 'write'>, file: FileHandle, bytes: BufferOrBuffers): Promise<void> {
   await disk.write(file, bytes, 0);
-  await file.chmod(READ_ONLY); // Restore permission bits that the umask removed.
+  await file.chmod(READ_ONLY_FILE_MODE); // Restore permission bits that the umask removed.
 }
 
 /** Creates a new read-only file and syncs it. */
-export async function writeSealed(disk: Pick<Disk, 'write'>, path: string, bytes: Bytes): Promise<void> {
-  const file = await open(path, 'wx', READ_ONLY);
+export async function writeReadOnlyFile(
+  disk: Pick<DiskOperations, 'write'>,
+  path: string,
+  bytes: BufferOrBuffers,
+): Promise<void> {
+  const file = await open(path, 'wx', READ_ONLY_FILE_MODE);
   try {
     await fill(disk, file, bytes);
     await file.datasync();
@@ -85,12 +89,12 @@ function withoutFirst(parts: readonly Uint8Array[], bytes: number): Uint8Array[]
 }
 
 /** Converts any disk-full error to `blobs/no-space`. Returns other errors unchanged. */
-export function asSpaceError(error: unknown, needed: number): unknown {
-  const code = errnoOf(error);
+export function mapDiskFullError(error: unknown, needed: number): unknown {
+  const code = getErrnoCode(error);
   const isFull = code === 'ENOSPC' || code === 'EDQUOT' || isDomainError(error, 'store/full');
   return isFull ? blobErrors('no-space', { needed }, { cause: error }) : error;
 }
 
-export function errnoOf(error: unknown): string | undefined {
+export function getErrnoCode(error: unknown): string | undefined {
   return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined;
 }

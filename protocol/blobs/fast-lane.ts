@@ -5,18 +5,36 @@
  * peer (revocation, a failure drill, a dead link) also closes its channels.
  */
 import type { Clock } from '../runtime/clock.js';
-import { asError, isDomainError, printable, reasonText } from '../runtime/errors.js';
+import { asError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, ExpectedLane, Host, Lane, Lanes } from '../runtime/p2p/host.js';
+import { LruCache } from '../runtime/lru-cache.js';
+import type {
+  ByteStream,
+  ExpectedFastChannel,
+  FastChannelStream,
+  FastChannelTransport,
+  Host,
+} from '../runtime/p2p/host.js';
 import { type Random, randomHex } from '../runtime/random.js';
-import { Recent } from '../runtime/recent.js';
-import { orAborted, waitAtMost, within } from '../runtime/waiting/deadline.js';
+import { raceWithAbortSignal, waitAtMost, within } from '../runtime/waiting/deadline.js';
 import { openChannel, serveChannel } from '../wire/channel.js';
-import { LANE_BROKEN_MS, LANE_DIAL_MS, LANE_REST_MS, LIMITS, PEERS_MAX, PROTOCOLS } from '../wire/limits.js';
-import { broken } from './frames.js';
-import { LANE_ADDRESSES_MAX, LANE_KEY_BYTES, LANE_NAME_BYTES, laneChannel } from './lane-messages.js';
+import {
+  FAST_CHANNEL_BACKOFF_MS,
+  FAST_CHANNEL_BROKEN_BACKOFF_MS,
+  FAST_CHANNEL_DIAL_TIMEOUT_MS,
+  PEERS_MAX,
+  PROTOCOL_LIMITS,
+  PROTOCOLS,
+} from '../wire/limits.js';
+import { createBlobProtocolError } from './frames.js';
+import {
+  FAST_CHANNEL_ADDRESSES_MAX,
+  FAST_CHANNEL_KEY_BYTES,
+  FAST_CHANNEL_NAME_BYTES,
+  fastChannelNegotiation,
+} from './lane-messages.js';
 
-export interface FastLaneDeps {
+export interface FastTransferChannelDeps {
   /** The peer-to-peer host. Without `lanes` (disabled, or an in-memory host), no fast channel is opened. */
   host: Pick<Host, 'openStream' | 'handle' | 'addresses' | 'lanes'>;
   clock: Clock;
@@ -40,9 +58,9 @@ interface Control {
 }
 
 interface Negotiation {
-  lanes: Lanes;
+  lanes: FastChannelTransport;
   control: Control;
-  expected: ExpectedLane;
+  expected: ExpectedFastChannel;
   theirs: Invitation;
   receives: boolean;
 }
@@ -50,17 +68,17 @@ interface Negotiation {
 /** Error codes that indicate a connection failure, as opposed to cancellation by the caller. */
 const CONNECTION_ERROR_CODES = ['stream/closed', 'wire/truncated', 'blobs/stalled', 'blobs/protocol'];
 
-export function isLineFault(error: unknown): boolean {
+export function isTransferConnectionError(error: unknown): boolean {
   return isDomainError(error) && CONNECTION_ERROR_CODES.includes(error.code);
 }
 
-export class FastLane {
+export class FastTransferChannel {
   /** For each peer, the time before which no new fast channel is requested. */
-  private readonly backoffUntil = new Recent<string, number>(PEERS_MAX);
+  private readonly backoffUntil = new LruCache<string, number>(PEERS_MAX);
   /** For each peer that could not be dialled, the back-off deadline and reason. The peer may still dial this node. */
-  private readonly dialFailures = new Recent<string, { until: number; reason: string }>(PEERS_MAX);
+  private readonly dialFailures = new LruCache<string, { until: number; reason: string }>(PEERS_MAX);
 
-  constructor(private readonly deps: FastLaneDeps) {}
+  constructor(private readonly deps: FastTransferChannelDeps) {}
 
   /** Whether fast channels are enabled and the peer is not in a back-off period. */
   mayOpen(peer: string): boolean {
@@ -73,7 +91,7 @@ export class FastLane {
     const { lanes } = host;
     if (lanes === undefined || !this.mayOpen(peer)) return undefined;
     try {
-      return await within(clock, LIMITS.lane.deadlineMs, signal, (limit) =>
+      return await within(clock, PROTOCOL_LIMITS.lane.deadlineMs, signal, (limit) =>
         this.request(lanes, peer, role === 'receiver', limit),
       );
     } catch (error) {
@@ -91,10 +109,11 @@ export class FastLane {
     const { host, clock } = this.deps;
     const { lanes } = host;
     if (lanes === undefined) return;
-    await serveChannel({ host, clock }, laneChannel, async (control) => {
-      const lane = await within(clock, LIMITS.lane.deadlineMs, undefined, async (limit) => {
+    await serveChannel({ host, clock }, fastChannelNegotiation, async (control) => {
+      const lane = await within(clock, PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
         const theirs = await control.receive(limit);
-        if (theirs?.type !== 'ask') throw broken('fast channel negotiation must start with an "ask" message');
+        if (theirs?.type !== 'ask')
+          throw createBlobProtocolError('fast channel negotiation must start with an "ask" message');
         return this.invite(lanes, control.peer, theirs.stripes ?? 1, async (ours, expected) => {
           await control.send({ type: 'agree', ...ours });
           return this.connect({ lanes, control, expected, theirs, receives: !theirs.receives }, limit);
@@ -104,28 +123,34 @@ export class FastLane {
       try {
         await handleStream(lane);
         // The initiator closes the control stream after it has read all data.
-        await waitAtMost(clock, LIMITS.lane.deadlineMs, Promise.all([lane.closeWrite(), tied]));
+        await waitAtMost(clock, PROTOCOL_LIMITS.lane.deadlineMs, Promise.all([lane.closeWrite(), tied]));
       } finally {
         lane.abort(new Error('the blob exchange has finished'));
       }
     });
   }
 
-  private async request(lanes: Lanes, peer: string, receives: boolean, limit: AbortSignal): Promise<Lane> {
+  private async request(
+    lanes: FastChannelTransport,
+    peer: string,
+    receives: boolean,
+    limit: AbortSignal,
+  ): Promise<FastChannelStream> {
     const { host, clock } = this.deps;
-    const control = await openChannel(host, peer, laneChannel, limit, clock);
+    const control = await openChannel(host, peer, fastChannelNegotiation, limit, clock);
     try {
       const lane = await this.invite(lanes, peer, lanes.stripesFor?.(peer) ?? 1, async (ours, expected) => {
         await control.send({ type: 'ask', receives, ...ours });
         const theirs = await control.receive(limit);
-        if (theirs?.type !== 'agree') throw broken('the fast channel request was neither accepted nor rejected');
+        if (theirs?.type !== 'agree')
+          throw createBlobProtocolError('the fast channel request was neither accepted nor rejected');
         expected.narrow?.(theirs.stripes ?? 1);
         return this.connect({ lanes, control, expected, theirs, receives }, limit);
       });
       void bindToControlStream(lane, control);
       void lane.ended.then((failure) => {
         if (failure === undefined) return control.close().catch((error: unknown) => control.abort(asError(error)));
-        if (isLineFault(failure)) this.backOff(lanes, peer, failure, LANE_BROKEN_MS);
+        if (isTransferConnectionError(failure)) this.backOff(lanes, peer, failure, FAST_CHANNEL_BROKEN_BACKOFF_MS);
         return control.abort(failure);
       });
       return lane;
@@ -140,16 +165,19 @@ export class FastLane {
    * the agreed channel.
    */
   private async invite(
-    lanes: Lanes,
+    lanes: FastChannelTransport,
     peer: string,
     stripes: number,
-    agree: (ours: Invitation, expected: ExpectedLane) => Promise<{ lane: Lane; hasComeIn: boolean }>,
-  ): Promise<Lane> {
+    agree: (
+      ours: Invitation,
+      expected: ExpectedFastChannel,
+    ) => Promise<{ lane: FastChannelStream; hasComeIn: boolean }>,
+  ): Promise<FastChannelStream> {
     const { host, random } = this.deps;
     const ours = {
-      name: randomHex(random, LANE_NAME_BYTES),
-      key: randomHex(random, LANE_KEY_BYTES),
-      addresses: host.addresses().slice(0, LANE_ADDRESSES_MAX),
+      name: randomHex(random, FAST_CHANNEL_NAME_BYTES),
+      key: randomHex(random, FAST_CHANNEL_KEY_BYTES),
+      addresses: host.addresses().slice(0, FAST_CHANNEL_ADDRESSES_MAX),
       ...(stripes > 1 && { stripes }),
     };
     const expected = lanes.expect(peer, PROTOCOLS.blob, toCredentials(ours));
@@ -167,7 +195,10 @@ export class FastLane {
    * Lets each side dial in turn. Only the dialler's report counts, so both sides agree even if a handshake completes at
    * the deadline.
    */
-  private async connect(negotiation: Negotiation, limit: AbortSignal): Promise<{ lane: Lane; hasComeIn: boolean }> {
+  private async connect(
+    negotiation: Negotiation,
+    limit: AbortSignal,
+  ): Promise<{ lane: FastChannelStream; hasComeIn: boolean }> {
     const { control, expected, receives } = negotiation;
     for (const isOurTurn of [receives, !receives]) {
       if (isOurTurn) {
@@ -179,8 +210,8 @@ export class FastLane {
         if (lane !== undefined) return { lane, hasComeIn: false };
       } else {
         const report = await control.receive(limit);
-        if (report?.type !== 'dialled') throw broken('the peer did not report its dial result');
-        if (report.ok) return { lane: await orAborted(expected.arrived, limit), hasComeIn: true };
+        if (report?.type !== 'dialled') throw createBlobProtocolError('the peer did not report its dial result');
+        if (report.ok) return { lane: await raceWithAbortSignal(expected.arrived, limit), hasComeIn: true };
       }
     }
     throw new Error(
@@ -191,25 +222,28 @@ export class FastLane {
   private async dial(
     { lanes, control: { peer }, theirs }: Negotiation,
     signal: AbortSignal,
-  ): Promise<Lane | undefined> {
+  ): Promise<FastChannelStream | undefined> {
     const { clock } = this.deps;
     if ((this.dialFailures.get(peer)?.until ?? 0) > clock.monotonic()) return undefined;
     try {
-      return await within(clock, LANE_DIAL_MS, signal, (limit) =>
+      return await within(clock, FAST_CHANNEL_DIAL_TIMEOUT_MS, signal, (limit) =>
         lanes.dial(peer, PROTOCOLS.blob, { ...toCredentials(theirs), addresses: theirs.addresses }, limit),
       );
     } catch (error) {
       signal.throwIfAborted();
-      this.dialFailures.set(peer, { until: clock.monotonic() + LANE_REST_MS, reason: reasonText(error) });
+      this.dialFailures.set(peer, {
+        until: clock.monotonic() + FAST_CHANNEL_BACKOFF_MS,
+        reason: getErrorMessage(error),
+      });
       return undefined;
     }
   }
 
-  private backOff(lanes: Lanes, peer: string, error: unknown, ms = LANE_REST_MS): void {
+  private backOff(lanes: FastChannelTransport, peer: string, error: unknown, ms = FAST_CHANNEL_BACKOFF_MS): void {
     const { clock, log } = this.deps;
     lanes.counts.missed += 1;
     if (this.mayOpen(peer)) {
-      const data = { peer, reason: printable(reasonText(error)), minutes: ms / 60_000 };
+      const data = { peer, reason: sanitiseForDisplay(getErrorMessage(error)), minutes: ms / 60_000 };
       log.info(data, 'fast transfer channel unavailable for this peer; using libp2p for large files temporarily');
     }
     this.backoffUntil.set(peer, clock.monotonic() + ms);
@@ -220,9 +254,9 @@ export class FastLane {
  * Aborts the fast channel on any further control stream event, even a clean close, so that it cannot outlive that
  * stream.
  */
-function bindToControlStream(lane: Lane, control: Control): Promise<void> {
+function bindToControlStream(lane: FastChannelStream, control: Control): Promise<void> {
   return control.receive().then(
-    () => lane.abort(broken('the control stream of the fast channel was closed')),
+    () => lane.abort(createBlobProtocolError('the control stream of the fast channel was closed')),
     (error: unknown) => lane.abort(asError(error)),
   );
 }

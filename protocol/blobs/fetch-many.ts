@@ -1,15 +1,15 @@
 /** Fetches many blobs concurrently, so that their round trips overlap. */
 import { setMaxListeners } from 'node:events';
-import { BLOB_BATCHED_AT_ONCE, BLOB_BATCHED_BYTES_MAX } from '../wire/limits.js';
-import { Window } from './window.js';
+import { BLOB_BATCHED_BYTES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
+import { BackpressureWindow } from './window.js';
 
 /** Maximum concurrent small fetches per caller: half of the fetcher's slots. */
-const SMALL_CONCURRENCY = BLOB_BATCHED_AT_ONCE / 2;
+const SMALL_CONCURRENCY = SMALL_BLOB_FETCH_CONCURRENCY / 2;
 const LARGE_CONCURRENCY = 8;
 const IN_FLIGHT_BYTES_MAX = 16 * 2 ** 20;
 
 /** Whether a blob of this size is fetched on a shared stream. */
-export function isBatched(size: number | undefined): size is number {
+export function canBatchBlobFetch(size: number | undefined): size is number {
   return size !== undefined && size <= BLOB_BATCHED_BYTES_MAX;
 }
 
@@ -17,13 +17,13 @@ export function isBatched(size: number | undefined): size is number {
  * Runs the fetches concurrently, starting them in order. The first failure aborts the rest and is thrown after they
  * finish.
  */
-export async function fetchMany<T extends { blob: string; size?: number | undefined }>(
+export async function fetchBlobsConcurrently<T extends { blob: string; size?: number | undefined }>(
   files: Iterable<T> | AsyncIterable<T>,
   signal: AbortSignal | undefined,
   fetch: (file: T, signal: AbortSignal) => Promise<unknown>,
 ): Promise<void> {
   signal?.throwIfAborted();
-  const window = new Window({ bytesMax: IN_FLIGHT_BYTES_MAX, worksMax: SMALL_CONCURRENCY });
+  const window = new BackpressureWindow({ bytesMax: IN_FLIGHT_BYTES_MAX, worksMax: SMALL_CONCURRENCY });
   const stop = new AbortController();
   const onAbort = () => stop.abort(signal?.reason);
   const seen = new Set<string>();
@@ -34,7 +34,7 @@ export async function fetchMany<T extends { blob: string; size?: number | undefi
       if (stop.signal.aborted) break;
       if (seen.has(file.blob)) continue;
       seen.add(file.blob);
-      await window.add(isBatched(file.size) ? file.size : IN_FLIGHT_BYTES_MAX / LARGE_CONCURRENCY, async () => {
+      await window.add(canBatchBlobFetch(file.size) ? file.size : IN_FLIGHT_BYTES_MAX / LARGE_CONCURRENCY, async () => {
         try {
           if (!stop.signal.aborted) await fetch(file, stop.signal);
         } catch (error) {

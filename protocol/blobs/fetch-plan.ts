@@ -12,9 +12,9 @@ const SOURCES_PER_CHUNK_MAX = 2;
  * A chunk that a reader waits for is also requested from another source once this many other chunks have arrived first.
  * A timeout instead of a count would fetch everything twice on a slow link.
  */
-export const OVERTAKEN_CHUNKS = 24;
+export const HEDGE_AFTER_CHUNKS = 24;
 
-export interface Run {
+export interface ChunkRange {
   start: number;
   count: number;
 }
@@ -62,7 +62,7 @@ export class FetchPlan {
   }
 
   /** Assigns the next chunk range to a source. Returns undefined if there is currently no work for it. */
-  take(source: string, countMax: number): Run | undefined {
+  take(source: string, countMax: number): ChunkRange | undefined {
     return (
       this.takeWanted(source, countMax) ??
       this.takeReturned(source, countMax) ??
@@ -72,7 +72,7 @@ export class FetchPlan {
   }
 
   /** Assigns to a source the chunks that were requested from it outside of `take`. */
-  claim(source: string, { start, count }: Run): void {
+  claim(source: string, { start, count }: ChunkRange): void {
     for (let chunk = start; chunk < start + count; chunk++)
       if (!this.received.has(chunk)) this.assignChunk(source, chunk);
   }
@@ -98,10 +98,10 @@ export class FetchPlan {
     this.returned.sort((a, b) => a - b);
   }
 
-  private takeWanted(source: string, countMax: number): Run | undefined {
+  private takeWanted(source: string, countMax: number): ChunkRange | undefined {
     const isOvertaken = (chunk: number) =>
       this.outstanding.get(chunk)?.includes(source) === false &&
-      this.received.count - (this.assignedAt.get(chunk) ?? 0) >= OVERTAKEN_CHUNKS;
+      this.received.count - (this.assignedAt.get(chunk) ?? 0) >= HEDGE_AFTER_CHUNKS;
     for (const { chunk } of this.wanted) {
       if (!this.assigned.has(chunk)) {
         this.cursor = chunk;
@@ -114,7 +114,7 @@ export class FetchPlan {
     return undefined;
   }
 
-  private takeReturned(source: string, countMax: number): Run | undefined {
+  private takeReturned(source: string, countMax: number): ChunkRange | undefined {
     this.returned = this.returned.filter((chunk) => !this.received.has(chunk));
     const start = this.returned[0];
     if (start === undefined) return undefined;
@@ -124,7 +124,7 @@ export class FetchPlan {
     return this.assignRange(source, start, count);
   }
 
-  private takeNew(source: string, countMax: number): Run | undefined {
+  private takeNew(source: string, countMax: number): ChunkRange | undefined {
     if (this.assigned.isFull) return undefined;
     while (this.assigned.has(this.cursor)) this.cursor = (this.cursor + 1) % this.assigned.length;
     const start = this.cursor;
@@ -133,7 +133,7 @@ export class FetchPlan {
     return this.assignRange(source, start, count);
   }
 
-  private steal(source: string, countMax: number): Run | undefined {
+  private steal(source: string, countMax: number): ChunkRange | undefined {
     const isFree = (chunk: number) => {
       const sources = this.outstanding.get(chunk);
       return sources !== undefined && sources.length < SOURCES_PER_CHUNK_MAX && !sources.includes(source);
@@ -147,7 +147,7 @@ export class FetchPlan {
     return undefined;
   }
 
-  private assignRange(source: string, start: number, count: number): Run {
+  private assignRange(source: string, start: number, count: number): ChunkRange {
     for (let chunk = start; chunk < start + count; chunk++) this.assignChunk(source, chunk);
     return { start, count };
   }

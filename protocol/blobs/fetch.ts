@@ -2,19 +2,19 @@
  * Fetches blobs from several sources in parallel. Concurrent requests for a blob share one fetch and may add sources.
  * Each chunk is verified before it is written, and is retained for the next attempt.
  */
-import type { Part } from '../runtime/lifecycle.js';
-import { Limit } from '../runtime/waiting/limit.js';
-import { BLOB_BATCHED_AT_ONCE, BLOB_FETCHES_AT_ONCE, BLOB_FETCHES_MAX } from '../wire/limits.js';
-import type { BlobId, BlobRef, OnComing } from './blob.js';
+import type { LifecycleService } from '../runtime/lifecycle.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { BLOB_FETCH_CONCURRENCY, BLOB_FETCHES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
+import { ActiveBlobFetch, type BlobFetchDeps, type BlobSource } from './active-fetch.js';
+import type { BlobId, BlobRef, IncomingBlobCallback } from './blob.js';
 import { blobErrors } from './errors.js';
-import { isBatched } from './fetch-many.js';
-import { type BlobSource, type FetchDeps, Flight } from './flight.js';
+import { canBatchBlobFetch } from './fetch-many.js';
 import { isBlobId } from './manifest.js';
-import { SmallGets } from './small-gets.js';
+import { SmallBlobClient } from './small-gets.js';
 
-export type { BlobSource, FetchDeps };
+export type { BlobFetchDeps, BlobSource };
 
-export interface FetchRequest {
+export interface BlobFetchRequest {
   id: BlobId;
   /** The expected size, if known. It prevents a source from sending an oversized manifest. */
   size?: number;
@@ -23,19 +23,19 @@ export interface FetchRequest {
   /** The peers to fetch from, in order of preference. */
   sources: readonly BlobSource[];
   /** Lets the caller read the blob while it is being fetched. */
-  onComing?: OnComing | undefined;
+  onComing?: IncomingBlobCallback | undefined;
 }
 
-export class BlobFetcher implements Part {
-  private readonly activeFetches = new Map<BlobId, Flight>();
+export class BlobFetcher implements LifecycleService {
+  private readonly activeFetches = new Map<BlobId, ActiveBlobFetch>();
   private readonly cleaning = new Set<Promise<void>>();
-  private readonly slots = new Limit(BLOB_FETCHES_AT_ONCE);
-  private readonly smallSlots = new Limit(BLOB_BATCHED_AT_ONCE);
-  private readonly smallGets: SmallGets;
+  private readonly slots = new Semaphore(BLOB_FETCH_CONCURRENCY);
+  private readonly smallSlots = new Semaphore(SMALL_BLOB_FETCH_CONCURRENCY);
+  private readonly smallGets: SmallBlobClient;
   private stopped = false;
 
-  constructor(private readonly deps: FetchDeps) {
-    this.smallGets = new SmallGets(deps);
+  constructor(private readonly deps: BlobFetchDeps) {
+    this.smallGets = new SmallBlobClient(deps);
   }
 
   /**
@@ -43,7 +43,7 @@ export class BlobFetcher implements Part {
    * @throws `blobs/unavailable` with each source's reason, `blobs/no-space`, `blobs/busy` (a peer is pushing the blob),
    * or the signal's reason
    */
-  async fetch(request: FetchRequest, signal?: AbortSignal): Promise<BlobRef> {
+  async fetch(request: BlobFetchRequest, signal?: AbortSignal): Promise<BlobRef> {
     const { id } = request;
     if (!isBlobId(id)) throw blobErrors('malformed-id', { blob: id });
     if (this.stopped) throw blobErrors('stopped');
@@ -70,10 +70,10 @@ export class BlobFetcher implements Part {
     await this.smallGets.stop();
   }
 
-  private launch({ id, size, sizeHint, sources }: FetchRequest): Flight {
-    const isSmall = isBatched(size ?? sizeHint);
+  private launch({ id, size, sizeHint, sources }: BlobFetchRequest): ActiveBlobFetch {
+    const isSmall = canBatchBlobFetch(size ?? sizeHint);
     const places = isSmall ? this.smallSlots : this.slots;
-    const flight = new Flight(this.deps, id, size, isSmall ? this.smallGets : undefined);
+    const flight = new ActiveBlobFetch(this.deps, id, size, isSmall ? this.smallGets : undefined);
     flight.addSources(sources);
     this.activeFetches.set(id, flight);
     const run = places.run(() => flight.run()).finally(() => this.cleaning.delete(run));

@@ -6,7 +6,7 @@ import {
   BLOB_HAVE_IDS_MAX,
   BLOB_OFFER_CHUNKS_MAX,
   BLOB_OFFER_ITEMS_MAX,
-  LIMITS,
+  PROTOCOL_LIMITS,
 } from '../wire/limits.js';
 import {
   BlobConfirm,
@@ -27,19 +27,19 @@ const PACKET_BYTES = 64 * 1024;
 const REASON_LENGTH_MAX = 1000;
 const STORE_ID_LENGTH_MAX = 64;
 
-export type Request =
-  | { kind: 'offer'; items: OfferItem[] }
+export type BlobProtocolRequest =
+  | { kind: 'offer'; items: OfferedBlob[] }
   | { kind: 'get'; id: BlobId; manifest: boolean; start: number; count: number }
   | { kind: 'have'; ids: BlobId[] };
 
-export interface OfferItem {
+export interface OfferedBlob {
   id: BlobId;
   size: number;
   /** The inline manifest. If undefined, the manifest follows the frame as raw bytes. */
   manifest: Uint8Array | undefined;
 }
 
-export type Verdict =
+export type BlobOfferDecision =
   | { kind: 'held' }
   | { kind: 'missing'; missing: Bitmap }
   | { kind: 'refused'; refusal: BlobRefusal };
@@ -48,7 +48,7 @@ interface Decoder<T> {
   decode(bytes: Uint8Array, options?: { limits?: Record<string, unknown> }): T;
 }
 
-export function encodeRequest(request: Request): Uint8Array {
+export function encodeRequest(request: BlobProtocolRequest): Uint8Array {
   if (request.kind === 'offer') {
     const items = request.items.map(({ id, size, manifest }) => ({
       id,
@@ -66,27 +66,27 @@ export function encodeRequest(request: Request): Uint8Array {
  * Reads the next request. Returns undefined at the end of the stream.
  * @throws `blobs/protocol`
  */
-export async function readRequest(reader: FrameReader): Promise<Request | undefined> {
+export async function readRequest(reader: FrameReader): Promise<BlobProtocolRequest | undefined> {
   const limits = { offer: { items: BLOB_OFFER_ITEMS_MAX }, have: { ids: BLOB_HAVE_IDS_MAX } };
-  const frame = await reader.readFrame(LIMITS.blob.messageBytesMax);
+  const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
   if (frame === undefined) return undefined;
   const { offer, get, have } = decode(BlobRequest, frame, limits);
   if ([offer, get, have].filter((part) => part !== undefined).length !== 1)
-    throw broken('a request must contain exactly one operation');
+    throw createBlobProtocolError('a request must contain exactly one operation');
   if (offer !== undefined) {
     const items = offer.items.map(validateOfferItem);
     const chunks = items.reduce((sum, { size }) => sum + chunkCount(size), 0);
-    if (chunks > BLOB_OFFER_CHUNKS_MAX) throw broken(`too many chunks in one offer (${chunks})`);
+    if (chunks > BLOB_OFFER_CHUNKS_MAX) throw createBlobProtocolError(`too many chunks in one offer (${chunks})`);
     return { kind: 'offer', items };
   }
   if (have !== undefined) return { kind: 'have', ids: have.ids.map(validateBlobId) };
-  if (get === undefined) throw broken('a request must contain exactly one operation');
-  if (get.count > BLOB_GET_CHUNKS_MAX) throw broken(`too many chunks in one request (${get.count})`);
+  if (get === undefined) throw createBlobProtocolError('a request must contain exactly one operation');
+  if (get.count > BLOB_GET_CHUNKS_MAX) throw createBlobProtocolError(`too many chunks in one request (${get.count})`);
   const { manifest, start, count } = get;
   return { kind: 'get', id: validateBlobId(get.id), manifest, start, count };
 }
 
-export function encodeOfferReply(storeId: string, verdicts: readonly Verdict[]): Uint8Array {
+export function encodeOfferReply(storeId: string, verdicts: readonly BlobOfferDecision[]): Uint8Array {
   return BlobOfferReply.encode({
     storeId,
     verdicts: verdicts.map((verdict) => {
@@ -103,20 +103,21 @@ export function encodeOfferReply(storeId: string, verdicts: readonly Verdict[]):
 export async function readOfferReply(
   reader: FrameReader,
   sizes: readonly number[],
-): Promise<{ storeId: string; verdicts: Verdict[] }> {
+): Promise<{ storeId: string; verdicts: BlobOfferDecision[] }> {
   const reply = await readMessage(reader, BlobOfferReply, { verdicts: BLOB_OFFER_ITEMS_MAX });
-  if (reply.verdicts.length !== sizes.length) throw broken('the reply must contain one decision per offered blob');
-  const verdicts = reply.verdicts.map(({ missing, refusal }, index): Verdict => {
+  if (reply.verdicts.length !== sizes.length)
+    throw createBlobProtocolError('the reply must contain one decision per offered blob');
+  const verdicts = reply.verdicts.map(({ missing, refusal }, index): BlobOfferDecision => {
     if (refusal !== undefined) return { kind: 'refused', refusal: truncateRefusal(refusal) };
     if (missing === undefined) return { kind: 'held' };
     const bitmap = Bitmap.parse(chunkCount(sizes[index] as number), missing);
-    if (bitmap === undefined) throw broken('the chunk bitmap has the wrong length');
+    if (bitmap === undefined) throw createBlobProtocolError('the chunk bitmap has the wrong length');
     return { kind: 'missing', missing: bitmap };
   });
   return { storeId: validateStoreId(reply.storeId), verdicts };
 }
 
-export interface Piece {
+export interface ChunkMessage {
   item: number;
   chunk: number;
   /** The chunk's data, or the reason why the sender aborted this blob. */
@@ -124,19 +125,19 @@ export interface Piece {
 }
 
 /** Encodes the header frame that precedes a chunk's data. */
-export function pieceHeader({ item, chunk, content }: Piece): Uint8Array {
+export function encodeChunkHeader({ item, chunk, content }: ChunkMessage): Uint8Array {
   return encodeFrame(
     BlobPiece.encode(content instanceof Uint8Array ? { item, chunk } : { item, chunk, givenUp: content }),
   );
 }
 
 /** Reads a chunk header. The chunk's data follows on the stream. */
-export async function readPiece(reader: FrameReader): Promise<BlobPiece> {
+export async function readChunkHeader(reader: FrameReader): Promise<BlobPiece> {
   return decodeChunkHeader(reader, await nextFrame(reader));
 }
 
 /** Reads a chunk header if it is already buffered. Otherwise returns undefined. */
-export function heldPiece(reader: FrameReader): BlobPiece | undefined {
+export function readBufferedChunkHeader(reader: FrameReader): BlobPiece | undefined {
   const frame = reader.heldFrame();
   return frame && decodeChunkHeader(reader, frame);
 }
@@ -147,7 +148,9 @@ function decodeChunkHeader(reader: FrameReader, frame: Uint8Array): BlobPiece {
 }
 
 /** An it-pipe transform that drops the remaining chunks of a blob after it was aborted. */
-export async function* untilGivenUp(pieces: AsyncIterable<Piece>): AsyncGenerator<Piece, void, undefined> {
+export async function* skipAbortedBlobs(
+  pieces: AsyncIterable<ChunkMessage>,
+): AsyncGenerator<ChunkMessage, void, undefined> {
   const aborted = new Set<number>();
   for await (const piece of pieces) {
     if (aborted.has(piece.item)) continue;
@@ -157,13 +160,15 @@ export async function* untilGivenUp(pieces: AsyncIterable<Piece>): AsyncGenerato
 }
 
 /** An it-pipe transform that frames chunks and batches small ones into packets. */
-export async function* toPackets(pieces: AsyncIterable<Piece>): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* batchIntoPackets(
+  pieces: AsyncIterable<ChunkMessage>,
+): AsyncGenerator<Uint8Array, void, undefined> {
   let parts: Uint8Array[] = [];
   let length = 0;
   for await (const piece of pieces) {
     const { content } = piece;
     const isChunk = content instanceof Uint8Array;
-    const header = pieceHeader(piece);
+    const header = encodeChunkHeader(piece);
     parts.push(header);
     length += header.length;
     if (isChunk && content.length >= PACKET_BYTES) {
@@ -184,16 +189,16 @@ export async function* toPackets(pieces: AsyncIterable<Piece>): AsyncGenerator<U
   if (length > 0) yield Buffer.concat(parts);
 }
 
-export interface Confirmation {
+export interface BlobPushConfirmation {
   item: number;
   failure?: BlobRefusal;
 }
 
-export function encodeConfirm(items: Confirmation[]): Uint8Array {
+export function encodeConfirm(items: BlobPushConfirmation[]): Uint8Array {
   return BlobConfirm.encode({ items });
 }
 
-export async function readConfirm(reader: FrameReader): Promise<Confirmation[]> {
+export async function readConfirm(reader: FrameReader): Promise<BlobPushConfirmation[]> {
   const { items } = await readMessage(reader, BlobConfirm, { items: BLOB_OFFER_ITEMS_MAX });
   return items.map(({ item, failure }) =>
     failure === undefined ? { item } : { item, failure: truncateRefusal(failure) },
@@ -207,8 +212,8 @@ export function encodeGetReply(reply: { refusal?: BlobRefusal; size: number; cou
 export async function readGetReply(reader: FrameReader, countMax: number): Promise<BlobGetReply> {
   const reply = decodeHeader(reader, BlobGetReply, await nextFrame(reader));
   if (reply.refusal !== undefined) return { ...reply, refusal: truncateRefusal(reply.refusal) };
-  if (!isSize(reply.size)) throw broken(`invalid blob size ${reply.size}`);
-  if (reply.count > countMax) throw broken('received more chunks than requested');
+  if (!isSize(reply.size)) throw createBlobProtocolError(`invalid blob size ${reply.size}`);
+  if (reply.count > countMax) throw createBlobProtocolError('received more chunks than requested');
   return reply;
 }
 
@@ -219,17 +224,17 @@ export function encodeHaveReply(storeId: string, held: Bitmap): Uint8Array {
 export async function readHaveReply(reader: FrameReader, ids: number): Promise<{ storeId: string; held: Bitmap }> {
   const { storeId, held } = await readMessage(reader, BlobHaveReply);
   const bitmap = Bitmap.parse(ids, held);
-  if (bitmap === undefined) throw broken('the bitmap of held blobs has the wrong length');
+  if (bitmap === undefined) throw createBlobProtocolError('the bitmap of held blobs has the wrong length');
   return { storeId: validateStoreId(storeId), held: bitmap };
 }
 
 /** Converts an error to a code and message for the peer, without exposing internal details. */
-export function refusalOf(error: unknown): BlobRefusal {
+export function errorToBlobRefusal(error: unknown): BlobRefusal {
   if (isDomainError(error)) return { code: error.code, reason: error.message };
   return { code: 'blobs/failed', reason: 'internal error on the other node; see its log' };
 }
 
-export function broken(reason: string): Error {
+export function createBlobProtocolError(reason: string): Error {
   return blobErrors('protocol', { reason });
 }
 
@@ -249,8 +254,8 @@ function decodeHeader<T>(reader: FrameReader, codec: Decoder<T>, frame: Uint8Arr
 }
 
 async function nextFrame(reader: FrameReader): Promise<Uint8Array> {
-  const frame = await reader.readFrame(LIMITS.blob.messageBytesMax);
-  if (frame === undefined) throw broken('the stream ended unexpectedly');
+  const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
+  if (frame === undefined) throw createBlobProtocolError('the stream ended unexpectedly');
   return frame;
 }
 
@@ -262,21 +267,22 @@ function decode<T>(codec: Decoder<T>, frame: Uint8Array, limits: Record<string, 
   }
 }
 
-function validateOfferItem({ id, size, manifest }: { id: string; size: number; manifest?: Uint8Array }): OfferItem {
-  if (!isSize(size)) throw broken(`invalid blob size ${size}`);
+function validateOfferItem({ id, size, manifest }: { id: string; size: number; manifest?: Uint8Array }): OfferedBlob {
+  if (!isSize(size)) throw createBlobProtocolError(`invalid blob size ${size}`);
   if (manifest !== undefined && manifest.length !== manifestLength(size))
-    throw broken('the manifest has the wrong length');
+    throw createBlobProtocolError('the manifest has the wrong length');
   return { id: validateBlobId(id), size, manifest };
 }
 
 function validateBlobId(id: string): BlobId {
-  if (!isBlobId(id)) throw broken('invalid blob id');
+  if (!isBlobId(id)) throw createBlobProtocolError('invalid blob id');
   return id;
 }
 
 /** Limits the length of a peer's store id, which is saved with every blob that the peer confirms. */
 function validateStoreId(storeId: string): string {
-  if (storeId.length > STORE_ID_LENGTH_MAX) throw broken(`the store id is too long (${storeId.length} characters)`);
+  if (storeId.length > STORE_ID_LENGTH_MAX)
+    throw createBlobProtocolError(`the store id is too long (${storeId.length} characters)`);
   return storeId;
 }
 

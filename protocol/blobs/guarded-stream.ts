@@ -9,7 +9,7 @@ import { blobErrors } from './errors.js';
 /** Maximum size of one write. Larger writes are split, so that progress is visible on a slow link. */
 const WRITE_BYTES = 256 * 1024;
 
-export class GuardedStream implements ByteStream {
+export class IdleTimeoutStream implements ByteStream {
   private waits = 0;
   private lastProgressAt = 0;
   private cancel: Cancel | undefined;

@@ -4,13 +4,13 @@ import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import type { Host } from '../runtime/p2p/host.js';
 import { within } from '../runtime/waiting/deadline.js';
-import { abortOn, FrameReader, writeFrame } from '../wire/bulk.js';
-import { BLOB_HAVE_IDS_MAX, LIMITS, PROTOCOLS } from '../wire/limits.js';
+import { abortStreamOnSignal, FrameReader, writeFrame } from '../wire/bulk.js';
+import { BLOB_HAVE_IDS_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { BlobId } from './blob.js';
 import { encodeRequest, readHaveReply } from './frames.js';
-import { GuardedStream } from './guarded-stream.js';
+import { IdleTimeoutStream } from './guarded-stream.js';
 
-export interface HeldReport {
+export interface HeldBlobsReport {
   storeId: string;
   held: Set<BlobId>;
 }
@@ -19,16 +19,16 @@ export interface HeldReport {
  * Asks a connected peer which of the given blobs it holds.
  * @throws `blobs/stalled`, `blobs/protocol`, host errors, or the signal's reason
  */
-export async function askHeld(
+export async function queryHeldBlobs(
   deps: { host: Pick<Host, 'openStream'>; clock: Clock },
   request: { peer: string; ids: readonly BlobId[] },
   signal?: AbortSignal,
-): Promise<HeldReport> {
-  const inner = await within(deps.clock, LIMITS.blob.deadlineMs, signal, (limit) =>
+): Promise<HeldBlobsReport> {
+  const inner = await within(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
     deps.host.openStream(request.peer, PROTOCOLS.blob, limit),
   );
-  const stream = new GuardedStream(inner, deps.clock, LIMITS.blob.deadlineMs);
-  const unwatch = abortOn(stream, signal);
+  const stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
+  const unwatch = abortStreamOnSignal(stream, signal);
   const reader = new FrameReader(stream);
   const held = new Set<BlobId>();
   let storeId = '';

@@ -6,38 +6,38 @@ import { type FileHandle, open, realpath, rm } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Limit } from '../runtime/waiting/limit.js';
+import type { Semaphore } from '../runtime/waiting/semaphore.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobRef, OnNamed } from './blob.js';
-import { SMALL_BYTES_MAX } from './blob-index.js';
-import { abortable, chunksOf } from './chunker.js';
-import { asSpaceError, type Disk, errnoOf } from './disk.js';
+import type { BlobHashedCallback, BlobRef } from './blob.js';
+import type { BlobCommitter } from './blob-committer.js';
+import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
+import { makeIterableAbortable, splitIntoChunks } from './chunker.js';
+import { type DiskOperations, getErrnoCode, mapDiskFullError } from './disk.js';
 import { blobErrors } from './errors.js';
-import { describeSmall, encodeManifest, manifestId } from './manifest.js';
-import { type HashedFile, HashList, hashHandle, readFully } from './recover.js';
-import type { Shelf } from './shelf.js';
-import { PLAINLY, type SmallFiles } from './small-files.js';
-import type { Reservation, Space } from './space.js';
+import { computeBlobId, encodeManifest, hashSmallBlob } from './manifest.js';
+import { type HashedFile, HashList, hashFileHandle, readFully } from './recover.js';
+import { SAFE_READ_OPEN_FLAGS, type SmallFileIo } from './small-files.js';
+import type { DiskSpaceReservation, DiskSpaceTracker } from './space.js';
 
 const READ_BYTES = 256 * 1024;
 
-export interface IntakeDeps {
-  shelf: Pick<Shelf, 'place' | 'tempFile'>;
-  space: Pick<Space, 'reserve' | 'room'>;
-  disk: Pick<Disk, 'write'>;
-  files: Pick<SmallFiles, 'lstat' | 'realpath' | 'read' | 'unlink'>;
+export interface BlobImporterDeps {
+  shelf: Pick<BlobCommitter, 'place' | 'tempFile'>;
+  space: Pick<DiskSpaceTracker, 'reserve' | 'room'>;
+  disk: Pick<DiskOperations, 'write'>;
+  files: Pick<SmallFileIo, 'lstat' | 'realpath' | 'read' | 'unlink'>;
   /** Limits the number of single-chunk files that are open concurrently. */
-  writes: Limit;
+  writes: Semaphore;
   log: Logger;
 }
 
-export class Intake {
+export class BlobImporter {
   private readonly uploads = new Set<AbortController>();
   private stopped = false;
   private realFolder: string | undefined;
 
   constructor(
-    private readonly deps: IntakeDeps,
+    private readonly deps: BlobImporterDeps,
     private readonly folder: string,
   ) {}
 
@@ -60,10 +60,10 @@ export class Intake {
     if (signal?.aborted) onAbort();
     this.uploads.add(upload);
     try {
-      const chunks = chunksOf(abortable(limitSize(source, sizeMax), upload.signal));
+      const chunks = splitIntoChunks(makeIterableAbortable(limitSize(source, sizeMax), upload.signal));
       // A chunk that is not full is the last.
       const first = (await chunks.next()).value ?? new Uint8Array();
-      if (first.length <= SMALL_BYTES_MAX) {
+      if (first.length <= SMALL_BLOB_BYTES_MAX) {
         upload.signal.throwIfAborted();
         reservation.grow(first.length);
         return await this.placeSmall(first);
@@ -72,13 +72,13 @@ export class Intake {
         chunks.return(),
       );
       upload.signal.throwIfAborted();
-      const blob = manifestId(manifest);
+      const blob = computeBlobId(manifest);
       const placed = await this.deps.shelf.place({ blob, size, file, manifest });
       if (!placed) await rm(file, { force: true });
       return { blob, size };
     } catch (error) {
       await rm(file, { force: true });
-      throw asSpaceError(error, CHUNK_BYTES);
+      throw mapDiskFullError(error, CHUNK_BYTES);
     } finally {
       signal?.removeEventListener('abort', onAbort);
       this.uploads.delete(upload);
@@ -90,8 +90,8 @@ export class Intake {
     const { size } = await from.stat();
     if (size > this.deps.space.room()) throw blobErrors('no-space', { needed: size });
     const reservation = this.deps.space.reserve(0, 'own');
-    return this.writeTemp(to, chunksOf(abortable(readContent(from), signal)), reservation).finally(() =>
-      reservation.release(),
+    return this.writeTemp(to, splitIntoChunks(makeIterableAbortable(readContent(from), signal)), reservation).finally(
+      () => reservation.release(),
     );
   }
 
@@ -102,7 +102,7 @@ export class Intake {
   private async writeTemp(
     file: string,
     chunks: AsyncIterable<Uint8Array>,
-    reservation: Reservation,
+    reservation: DiskSpaceReservation,
   ): Promise<HashedFile> {
     const hashes = new HashList();
     let size = 0;
@@ -136,7 +136,7 @@ export class Intake {
     }
   }
 
-  async adopt(path: string, signal?: AbortSignal, onHashed?: OnNamed): Promise<BlobRef> {
+  async adopt(path: string, signal?: AbortSignal, onHashed?: BlobHashedCallback): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
     const file = resolve(path);
     const found = await this.statRegularFile(file);
@@ -144,7 +144,7 @@ export class Intake {
     if ((await this.deps.files.realpath(file)).startsWith(this.realFolder + sep)) {
       throw blobErrors('not-a-file', { file, reason: 'it is inside the blob store' });
     }
-    if (found.size > SMALL_BYTES_MAX) return this.adoptLarge(file, signal, onHashed);
+    if (found.size > SMALL_BLOB_BYTES_MAX) return this.adoptLarge(file, signal, onHashed);
     signal?.throwIfAborted();
     const ref = await this.placeSmall(await this.readUnchanged(file, found), onHashed);
     await this.removeSource(file);
@@ -153,7 +153,7 @@ export class Intake {
 
   private async statRegularFile(file: string): Promise<Stats> {
     const found = await this.deps.files.lstat(file).catch((cause: unknown) => {
-      throw errnoOf(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
+      throw getErrnoCode(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
     });
     if (found.isSymbolicLink()) throw blobErrors('not-a-file', { file, reason: 'it is a symbolic link' });
     if (!found.isFile()) throw blobErrors('not-a-file', { file, reason: 'it is a folder or a device' });
@@ -173,8 +173,8 @@ export class Intake {
     return bytes;
   }
 
-  private async placeSmall(bytes: Uint8Array, onHashed?: OnNamed): Promise<BlobRef> {
-    const { blob, size, manifest } = describeSmall(bytes);
+  private async placeSmall(bytes: Uint8Array, onHashed?: BlobHashedCallback): Promise<BlobRef> {
+    const { blob, size, manifest } = hashSmallBlob(bytes);
     onHashed?.({ blob, size });
     await this.deps.shelf.place({ blob, size, manifest, bytes });
     return { blob, size };
@@ -182,13 +182,13 @@ export class Intake {
 
   private async removeSource(file: string): Promise<void> {
     await this.deps.files.unlink(file).catch((error: unknown) => {
-      if (errnoOf(error) === 'ENOENT') return;
+      if (getErrnoCode(error) === 'ENOENT') return;
       this.deps.log.warn({ file, err: error }, 'failed to remove the source file after storing it');
     });
   }
 
-  private async adoptLarge(file: string, signal?: AbortSignal, onHashed?: OnNamed): Promise<BlobRef> {
-    const handle = await open(file, PLAINLY);
+  private async adoptLarge(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback): Promise<BlobRef> {
+    const handle = await open(file, SAFE_READ_OPEN_FLAGS);
     try {
       const before = await handle.stat();
       // Copy a file that has other hard links, since it could be modified through them.
@@ -215,25 +215,25 @@ export class Intake {
     file: string,
     handle: FileHandle,
     signal?: AbortSignal,
-    onHashed?: OnNamed,
+    onHashed?: BlobHashedCallback,
   ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
     const before = await handle.stat();
     try {
       await handle.chmod(0o444);
-      const { size, manifest } = await hashHandle(handle, signal);
+      const { size, manifest } = await hashFileHandle(handle, signal);
       const after = await handle.stat();
       if (size !== before.size || after.mtimeMs !== before.mtimeMs || after.nlink > 1) {
         throw blobErrors('changed', { file });
       }
       await handle.sync();
-      const blob = manifestId(manifest);
+      const blob = computeBlobId(manifest);
       onHashed?.({ blob, size });
       const placed = await this.deps.shelf.place({ blob, size, file, manifest });
       return { ref: { blob, size }, placed };
     } catch (error) {
       await handle.chmod(before.mode & 0o7777).catch(() => {});
       if (isUnmovableError(error)) return undefined;
-      throw asSpaceError(error, before.size);
+      throw mapDiskFullError(error, before.size);
     }
   }
 }
@@ -264,5 +264,5 @@ async function* readContent(file: FileHandle): AsyncGenerator<Uint8Array> {
 
 /** Whether the error means that the file cannot be renamed or modified because of its owner or file system. */
 function isUnmovableError(error: unknown): boolean {
-  return ['EXDEV', 'EPERM', 'EACCES', 'EROFS'].includes(errnoOf(error) ?? '');
+  return ['EXDEV', 'EPERM', 'EACCES', 'EROFS'].includes(getErrnoCode(error) ?? '');
 }

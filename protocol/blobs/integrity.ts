@@ -7,15 +7,15 @@ import { statSync } from 'node:fs';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { BlobId, BlobStore, BlobUser } from './blob.js';
-import { chunksOf } from './chunker.js';
-import { errnoOf } from './disk.js';
-import { encodeManifest, manifestId } from './manifest.js';
+import type { BlobConsumerKind, BlobId, BlobStore } from './blob.js';
+import { splitIntoChunks } from './chunker.js';
+import { getErrnoCode } from './disk.js';
+import { computeBlobId, encodeManifest } from './manifest.js';
 import { HashList } from './recover.js';
 
 const MIB = 2 ** 20;
 /** Files up to these sizes are hashed before every use, since disk corruption does not change the modification time. */
-const ALWAYS_HASHED_BYTES: Record<BlobUser, number> = { job: 16 * MIB, reader: MIB };
+const ALWAYS_HASHED_BYTES: Record<BlobConsumerKind, number> = { job: 16 * MIB, reader: MIB };
 /** Maximum file size that is hashed before a download or preview, unless the file is known to have changed. */
 const READER_HASHED_BYTES_MAX = 64 * MIB;
 /**
@@ -29,27 +29,27 @@ const REMEMBERED_MAX = 10_000;
  * Hashes a blob and returns whether it matches its id. `onChunk` can delay the read, or abort it by throwing.
  * @throws The errors of `BlobStore.read`
  */
-export async function matchesId(
+export async function verifyBlobContent(
   blobs: Pick<BlobStore, 'read'>,
   blob: BlobId,
   onChunk: (bytes: number) => Promise<void> | void,
 ): Promise<boolean> {
   const hashes = new HashList();
   let size = 0;
-  for await (const chunk of chunksOf(blobs.read(blob))) {
+  for await (const chunk of splitIntoChunks(blobs.read(blob))) {
     hashes.add(blake3(chunk));
     size += chunk.length;
     await onChunk(chunk.length);
   }
-  return manifestId(encodeManifest(size, hashes.bytes())) === blob;
+  return computeBlobId(encodeManifest(size, hashes.bytes())) === blob;
 }
 
 /** Whether the blob is stored locally and passes verification. If not, it has to be fetched. */
-export async function hasIntact(blobs: Pick<BlobStore, 'has' | 'verify'>, blob: BlobId): Promise<boolean> {
+export async function hasIntactBlob(blobs: Pick<BlobStore, 'has' | 'verify'>, blob: BlobId): Promise<boolean> {
   return (await blobs.verify?.(blob, 'job')) ?? blobs.has(blob);
 }
 
-export class Integrity {
+export class BlobIntegrityChecker {
   /** The state of each large file when it was last hashed, oldest first. */
   private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();
   /** When each file was last found damaged, oldest first. */
@@ -93,7 +93,7 @@ export class Integrity {
   }
 
   /** Whether the blob's file is present and intact. Quarantines a damaged file. */
-  async verify(blob: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean> {
+  async verify(blob: BlobId, user: BlobConsumerKind, signal?: AbortSignal): Promise<boolean> {
     const size = this.blobs.size(blob);
     if (size === undefined) return false;
     const stamp = this.getFileStamp(blob);
@@ -114,8 +114,8 @@ export class Integrity {
   private async hash(blob: BlobId, stamp: string, signal: AbortSignal | undefined): Promise<boolean> {
     let reason = 'its content no longer matches its hash';
     const matches = () =>
-      matchesId(this.blobs, blob, () => signal?.throwIfAborted()).catch((error: unknown) => {
-        if (errnoOf(error) !== 'EIO') throw error;
+      verifyBlobContent(this.blobs, blob, () => signal?.throwIfAborted()).catch((error: unknown) => {
+        if (getErrnoCode(error) !== 'EIO') throw error;
         // The quarantined file is retained. The scrub restores it if no other copy exists and it becomes readable.
         reason = 'the disk cannot read it';
         return false;

@@ -1,27 +1,34 @@
-/** Messages of `/galaxy/lane/1`, which negotiates a fast transfer channel for blobs. See docs/protocol/blob.md. */
+/** Messages of `/galaxy/lane/1`, which negotiates a fast transfer channel for blobs. See docs/design/protocol/blob.md. */
 import { z } from 'zod';
-import { STRIPES_MAX } from '../runtime/p2p/host.js';
+import { FAST_CHANNEL_CONNECTIONS_MAX } from '../runtime/p2p/host.js';
 import { defineChannel } from '../wire/channel.js';
 
-export const LANE_NAME_BYTES = 16;
-export const LANE_KEY_BYTES = 32;
-export const LANE_ADDRESSES_MAX = 32;
+export const FAST_CHANNEL_NAME_BYTES = 16;
+export const FAST_CHANNEL_KEY_BYTES = 32;
+export const FAST_CHANNEL_ADDRESSES_MAX = 32;
 
 /** One-time credentials and listen addresses with which the peer can connect to this node. */
 const invitation = {
   name: z.string().regex(/^[0-9a-f]{32}$/),
   key: z.string().regex(/^[0-9a-f]{64}$/),
-  addresses: z.array(z.string().min(1).max(512)).max(LANE_ADDRESSES_MAX),
-  stripes: z.number().int().min(1).max(STRIPES_MAX).optional(),
+  addresses: z.array(z.string().min(1).max(512)).max(FAST_CHANNEL_ADDRESSES_MAX),
+  stripes: z.number().int().min(1).max(FAST_CHANNEL_CONNECTIONS_MAX).optional(),
 };
 
 const dialled = z.object({ type: z.literal('dialled'), ok: z.boolean() });
 
-export const laneUp = z.discriminatedUnion('type', [
+export const fastChannelRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ask'), receives: z.boolean(), ...invitation }),
   dialled,
 ]);
 
-export const laneDown = z.discriminatedUnion('type', [z.object({ type: z.literal('agree'), ...invitation }), dialled]);
+export const fastChannelResponseSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('agree'), ...invitation }),
+  dialled,
+]);
 
-export const laneChannel = defineChannel({ protocol: 'lane', up: laneUp, down: laneDown });
+export const fastChannelNegotiation = defineChannel({
+  protocol: 'lane',
+  up: fastChannelRequestSchema,
+  down: fastChannelResponseSchema,
+});

@@ -7,7 +7,7 @@
 import { base32 } from 'multiformats/bases/base32';
 import { BLAKE3_BYTES, blake3, createBlake3 } from '../runtime/blake3.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobId, BlobRef, Bytes, Manifest } from './blob.js';
+import type { BlobId, BlobManifest, BlobRef, BufferOrBuffers } from './blob.js';
 import { blobErrors } from './errors.js';
 
 /** Multicodec codes for raw binary and BLAKE3. See https://github.com/multiformats/multicodec. */
@@ -56,7 +56,7 @@ export function encodeManifest(size: number, hashes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-export function manifestToBytes(manifest: Manifest): Uint8Array {
+export function manifestToBytes(manifest: BlobManifest): Uint8Array {
   if (manifest.chunkSize !== CHUNK_BYTES) throw new RangeError(`the chunk size must be ${CHUNK_BYTES} bytes`);
   const hashes = new Uint8Array(manifest.chunks.length * BLAKE3_BYTES);
   manifest.chunks.forEach((hash, index) => {
@@ -66,21 +66,21 @@ export function manifestToBytes(manifest: Manifest): Uint8Array {
   return encodeManifest(manifest.size, hashes);
 }
 
-export function manifestId(manifestBytes: Uint8Array): BlobId {
+export function computeBlobId(manifestBytes: Uint8Array): BlobId {
   return base32.encode(Buffer.concat([CID_HEAD, blake3(manifestBytes)]));
 }
 
 /** Computes the id and manifest of content that fits in one chunk. */
-export function describeSmall(bytes: Uint8Array): BlobRef & { manifest: Uint8Array } {
+export function hashSmallBlob(bytes: Uint8Array): BlobRef & { manifest: Uint8Array } {
   const manifest = encodeManifest(bytes.length, bytes.length === 0 ? bytes : blake3(bytes));
-  return { blob: manifestId(manifest), size: bytes.length, manifest };
+  return { blob: computeBlobId(manifest), size: bytes.length, manifest };
 }
 
 /**
  * Parses an untrusted manifest. The returned hashes are views of `bytes`.
  * @throws `blobs/bad-manifest`
  */
-export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): Manifest {
+export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): BlobManifest {
   const bad = (reason: string) => blobErrors('bad-manifest', { blob: id, reason });
   if (bytes.length < MANIFEST_HEADER_BYTES) throw bad('it is too short');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -102,26 +102,26 @@ export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): Manifest {
  * Parses a manifest and checks that it hashes to `id`.
  * @throws `blobs/malformed-id`, `blobs/bad-manifest`
  */
-export function verifyManifest(id: BlobId, bytes: Uint8Array): Manifest {
+export function verifyManifest(id: BlobId, bytes: Uint8Array): BlobManifest {
   if (!isBlobId(id)) throw blobErrors('malformed-id', { blob: id });
   const manifest = parseManifest(bytes, id);
-  if (manifestId(bytes) !== id)
+  if (computeBlobId(bytes) !== id)
     throw blobErrors('bad-manifest', { blob: id, reason: 'it belongs to a different blob' });
   return manifest;
 }
 
 /** Whether `bytes` match the length and hash of the given chunk in the manifest. */
-export function chunkMatches(manifest: Manifest, chunk: number, bytes: Bytes): boolean {
+export function isValidChunk(manifest: BlobManifest, chunk: number, bytes: BufferOrBuffers): boolean {
   const expected = manifest.chunks[chunk];
-  if (expected === undefined || lengthOf(bytes) !== chunkLength(manifest.size, chunk)) return false;
+  if (expected === undefined || getTotalByteLength(bytes) !== chunkLength(manifest.size, chunk)) return false;
   return Buffer.compare(hashBuffers(bytes), expected) === 0;
 }
 
-export function lengthOf(bytes: Bytes): number {
+export function getTotalByteLength(bytes: BufferOrBuffers): number {
   return bytes instanceof Uint8Array ? bytes.length : bytes.reduce((sum, part) => sum + part.length, 0);
 }
 
-function hashBuffers(bytes: Bytes): Uint8Array {
+function hashBuffers(bytes: BufferOrBuffers): Uint8Array {
   if (bytes instanceof Uint8Array) return blake3(bytes);
   if (bytes.length === 1) return blake3(bytes[0] as Uint8Array);
   const hash = createBlake3();

@@ -1,14 +1,14 @@
 /** Throttles outgoing data to a bandwidth limit. */
 
 /** Resolves when the given number of bytes may be sent. Returns undefined if no bandwidth limit applies. */
-export type Pace = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
+export type BandwidthThrottle = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
 
 /**
  * Size of each throttled write. Small, so that all streams sharing a low limit make progress before their deadlines.
  */
 const PACED_BYTES = 64 * 1024;
 
-export function paced(pace: Pace | undefined, signal?: AbortSignal) {
+export function throttlePackets(pace: BandwidthThrottle | undefined, signal?: AbortSignal) {
   return async function* (packets: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
     if (pace === undefined) return yield* packets;
     for await (const packet of packets) {

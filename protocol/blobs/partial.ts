@@ -6,17 +6,17 @@
  */
 import { chmod, type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Limit } from '../runtime/waiting/limit.js';
+import type { Semaphore } from '../runtime/waiting/semaphore.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import { Bitmap, bitmapBytes } from './bitmap.js';
-import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
-import type { DirectWrites } from './direct-writes.js';
-import { asSpaceError, type Disk, errnoOf, writeSealed } from './disk.js';
+import { Bitmap, getBitmapByteLength } from './bitmap.js';
+import type { BlobId, BlobManifest, BufferOrBuffers, PartialBlob } from './blob.js';
+import type { BlobCommitter } from './blob-committer.js';
+import type { DirectIoWriter } from './direct-writes.js';
+import { type DiskOperations, getErrnoCode, mapDiskFullError, writeReadOnlyFile } from './disk.js';
 import { blobErrors } from './errors.js';
-import { chunkLength, chunkMatches, lengthOf } from './manifest.js';
+import { chunkLength, getTotalByteLength, isValidChunk } from './manifest.js';
 import { readFully } from './recover.js';
-import type { Shelf } from './shelf.js';
-import type { Reservation } from './space.js';
+import type { DiskSpaceReservation } from './space.js';
 
 /**
  * Bytes between syncs, and so the most that is refetched after a crash. Small, because users' writes to the same disk
@@ -24,25 +24,25 @@ import type { Reservation } from './space.js';
  */
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 
-export interface PartialDeps {
-  disk: Disk;
-  shelf: Pick<Shelf, 'place'>;
+export interface PartialBlobFileDeps {
+  disk: DiskOperations;
+  shelf: Pick<BlobCommitter, 'place'>;
   /** Limits the number of single-chunk files that are open concurrently. */
-  writes: Limit;
+  writes: Semaphore;
   /** If set, chunks are written with direct I/O and bypass the page cache. */
-  direct?: DirectWrites | undefined;
+  direct?: DirectIoWriter | undefined;
   /** Called once, when the partial blob is finished or released. */
   closed(): void;
 }
 
-export interface PartialPaths {
+export interface PartialBlobPaths {
   data: string;
   /** Path of the progress bitmap. Undefined for a single-chunk blob. */
   bitmap: string | undefined;
 }
 
 /** Returns the chunks saved by an earlier attempt, or an empty bitmap if its files are inconsistent. */
-export async function readProgress(paths: PartialPaths, manifest: Manifest): Promise<Bitmap> {
+export async function readSavedChunkBitmap(paths: PartialBlobPaths, manifest: BlobManifest): Promise<Bitmap> {
   const chunks = manifest.chunks.length;
   const nothing = Bitmap.empty(chunks);
   if (paths.bitmap === undefined) return nothing;
@@ -55,14 +55,14 @@ export async function readProgress(paths: PartialPaths, manifest: Manifest): Pro
   }
 }
 
-export function presentBytes(bitmap: Bitmap, size: number): number {
+export function countReceivedBytes(bitmap: Bitmap, size: number): number {
   let bytes = bitmap.count * CHUNK_BYTES;
   const last = bitmap.length - 1;
   if (bitmap.has(last)) bytes += chunkLength(size, last) - CHUNK_BYTES;
   return bytes;
 }
 
-export class PartialFile implements PartialBlob {
+export class PartialBlobFile implements PartialBlob {
   private state: 'open' | 'finished' | 'released' = 'open';
   private readonly writing = new Map<number, Promise<void>>();
   private data: FileHandle | undefined;
@@ -78,13 +78,13 @@ export class PartialFile implements PartialBlob {
   private ending: Promise<void> | undefined;
 
   constructor(
-    private readonly deps: PartialDeps,
+    private readonly deps: PartialBlobFileDeps,
     readonly id: BlobId,
-    readonly manifest: Manifest,
+    readonly manifest: BlobManifest,
     private readonly manifestBytes: Uint8Array,
-    private readonly paths: PartialPaths,
+    private readonly paths: PartialBlobPaths,
     private readonly chunks: Bitmap,
-    private readonly reservation: Reservation,
+    private readonly reservation: DiskSpaceReservation,
   ) {}
 
   has(chunk: number): boolean {
@@ -95,10 +95,10 @@ export class PartialFile implements PartialBlob {
     return [...this.chunks.missing()];
   }
 
-  async write(chunk: number, bytes: Bytes): Promise<void> {
+  async write(chunk: number, bytes: BufferOrBuffers): Promise<void> {
     this.assertOpen();
     if (this.chunks.has(chunk)) return;
-    if (!chunkMatches(this.manifest, chunk, bytes)) throw blobErrors('wrong-bytes', { blob: this.id, chunk });
+    if (!isValidChunk(this.manifest, chunk, bytes)) throw blobErrors('wrong-bytes', { blob: this.id, chunk });
     const same = this.writing.get(chunk);
     if (same !== undefined) return same;
     const written = this.paths.bitmap === undefined ? this.writeWhole(bytes) : this.writeVerified(chunk, bytes);
@@ -110,12 +110,12 @@ export class PartialFile implements PartialBlob {
   async read(chunk: number): Promise<Uint8Array | undefined> {
     // Use a separate handle, because the writer closes its own when the last chunk arrives.
     const file = await open(this.paths.data, 'r').catch((error: unknown) => {
-      if (errnoOf(error) !== 'ENOENT') throw error;
+      if (getErrnoCode(error) !== 'ENOENT') throw error;
     });
     if (file === undefined) return undefined;
     const bytes = Buffer.allocUnsafeSlow(chunkLength(this.manifest.size, chunk));
     const length = await readFully(file, bytes, chunk * CHUNK_BYTES).finally(() => file.close());
-    if (length === bytes.length && chunkMatches(this.manifest, chunk, bytes)) return bytes;
+    if (length === bytes.length && isValidChunk(this.manifest, chunk, bytes)) return bytes;
     this.chunks.delete(chunk);
     // Force `release` to save the bitmap, so that the next attempt fetches the chunk again.
     this.unsyncedBytes += bytes.length;
@@ -151,24 +151,24 @@ export class PartialFile implements PartialBlob {
     }
   }
 
-  private async writeWhole(bytes: Bytes): Promise<void> {
+  private async writeWhole(bytes: BufferOrBuffers): Promise<void> {
     await this.deps.writes.run(() => this.writeSealed(bytes));
     this.chunks.add(0);
     this.reservation.used(this.manifest.size);
   }
 
-  private async writeSealed(bytes: Bytes): Promise<void> {
+  private async writeSealed(bytes: BufferOrBuffers): Promise<void> {
     try {
-      await writeSealed(this.deps.disk, this.paths.data, bytes);
+      await writeReadOnlyFile(this.deps.disk, this.paths.data, bytes);
       this.isSealed = true;
     } catch (error) {
       await rm(this.paths.data, { force: true }).catch(() => {});
-      throw asSpaceError(error, this.manifest.size);
+      throw mapDiskFullError(error, this.manifest.size);
     }
   }
 
-  private async writeVerified(chunk: number, bytes: Bytes): Promise<void> {
-    const length = lengthOf(bytes);
+  private async writeVerified(chunk: number, bytes: BufferOrBuffers): Promise<void> {
+    const length = getTotalByteLength(bytes);
     try {
       const file = await this.open();
       const position = chunk * CHUNK_BYTES;
@@ -176,7 +176,7 @@ export class PartialFile implements PartialBlob {
       const isWritten = direct !== undefined && (await this.deps.direct?.write(direct, bytes, position));
       if (!isWritten) await this.deps.disk.write(file, bytes, position);
     } catch (error) {
-      throw asSpaceError(error, length);
+      throw mapDiskFullError(error, length);
     }
     this.chunks.add(chunk);
     this.reservation.used(length);
@@ -204,7 +204,7 @@ export class PartialFile implements PartialBlob {
       await this.deps.disk.write(this.bitmapFile, durable.bytes, 0);
       await this.bitmapFile.datasync();
     } catch (error) {
-      this.syncError = asSpaceError(error, this.manifest.size);
+      this.syncError = mapDiskFullError(error, this.manifest.size);
       throw this.syncError;
     }
   }
@@ -224,7 +224,7 @@ export class PartialFile implements PartialBlob {
     } catch (error) {
       // Leave the partial blob open, so that the caller can retry when space is available.
       if (!this.isSealed) await chmod(this.paths.data, 0o600).catch(() => {});
-      throw asSpaceError(error, this.manifest.size);
+      throw mapDiskFullError(error, this.manifest.size);
     }
     this.state = 'finished';
     if (this.paths.bitmap !== undefined) await rm(this.paths.bitmap, { force: true });
@@ -266,7 +266,7 @@ export class PartialFile implements PartialBlob {
         await data.truncate(this.manifest.size);
         const bitmap = await open(this.paths.bitmap, 'w+', 0o600);
         this.bitmapFile = bitmap;
-        await this.deps.disk.write(bitmap, new Uint8Array(bitmapBytes(this.chunks.length)), 0);
+        await this.deps.disk.write(bitmap, new Uint8Array(getBitmapByteLength(this.chunks.length)), 0);
         await this.deps.disk.syncFolder(dirname(this.paths.data));
       }
       this.directFile = await this.deps.direct?.open(this.paths.data);

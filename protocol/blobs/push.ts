@@ -8,7 +8,7 @@ import { asError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { within } from '../runtime/waiting/deadline.js';
-import { abortOn, FrameReader, send, writeFrame } from '../wire/bulk.js';
+import { abortStreamOnSignal, FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
 import {
   BLOB_OFFER_BYTES_MAX,
   BLOB_OFFER_CHUNKS_MAX,
@@ -16,41 +16,41 @@ import {
   BLOB_OFFER_MANIFEST_BYTES_MAX,
   BLOB_READ_AHEAD_BYTES_MAX,
   BLOB_READ_AHEAD_MAX,
-  LANE_BYTES_MIN,
-  LIMITS,
+  FAST_CHANNEL_BYTES_MIN,
+  PROTOCOL_LIMITS,
   PROTOCOLS,
 } from '../wire/limits.js';
 import type { Bitmap } from './bitmap.js';
-import type { BlobId, BlobRef, BlobStore, Manifest } from './blob.js';
-import { SMALL_BYTES_MAX } from './blob-index.js';
+import type { BlobId, BlobManifest, BlobRef, BlobStore } from './blob.js';
+import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { ChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
-import type { FastLane } from './fast-lane.js';
+import type { FastTransferChannel } from './fast-lane.js';
 import {
-  broken,
+  batchIntoPackets,
+  type ChunkMessage,
+  createBlobProtocolError,
+  encodeChunkHeader,
   encodeRequest,
-  type OfferItem,
-  type Piece,
-  pieceHeader,
+  errorToBlobRefusal,
+  type OfferedBlob,
   readConfirm,
   readOfferReply,
-  refusalOf,
-  toPackets,
-  untilGivenUp,
+  skipAbortedBlobs,
 } from './frames.js';
-import { GuardedStream } from './guarded-stream.js';
-import { chunkCount, chunkLength, chunkMatches, manifestLength, manifestToBytes } from './manifest.js';
-import { type Pace, paced } from './pace.js';
-import { readAhead, type Work } from './read-ahead.js';
+import { IdleTimeoutStream } from './guarded-stream.js';
+import { chunkCount, chunkLength, isValidChunk, manifestLength, manifestToBytes } from './manifest.js';
+import { type BandwidthThrottle, throttlePackets } from './pace.js';
+import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
 export interface PushDeps {
   /** Opens streams to the peer, which must already be connected. */
   host: Pick<Host, 'openStream'>;
-  fastLane?: Pick<FastLane, 'open'> | undefined;
+  fastLane?: Pick<FastTransferChannel, 'open'> | undefined;
   blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'readSmall' | 'quarantine'>;
   clock: Clock;
   log: Logger;
-  pace?: Pace | undefined;
+  pace?: BandwidthThrottle | undefined;
 }
 
 export type PushOutcome =
@@ -73,8 +73,8 @@ export interface PushRequest {
 export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
   const openPush = async (first: readonly BlobRef[]) => {
-    const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= LANE_BYTES_MIN;
-    const stream = await within(deps.clock, LIMITS.blob.deadlineMs, signal, async (limit) => {
+    const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_BYTES_MIN;
+    const stream = await within(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
       const lane = isLarge ? await deps.fastLane?.open(request.peer, 'sender', limit) : undefined;
       return lane ?? deps.host.openStream(request.peer, PROTOCOLS.blob, limit);
     });
@@ -132,7 +132,7 @@ interface OfferedItem {
   id: BlobId;
   size: number;
   /** The blob's manifest, or undefined if it is too large to keep in memory. */
-  manifest: Manifest | undefined;
+  manifest: BlobManifest | undefined;
 }
 
 class Push {
@@ -147,10 +147,10 @@ class Push {
     inner: ByteStream,
     private readonly signal: AbortSignal | undefined,
   ) {
-    this.stream = new GuardedStream(inner, deps.clock, LIMITS.blob.deadlineMs);
+    this.stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
     this.reader = new FrameReader(this.stream);
     this.chunks = new ChunkReader(deps.blobs);
-    this.unwatch = abortOn(this.stream, signal);
+    this.unwatch = abortStreamOnSignal(this.stream, signal);
   }
 
   async offer(batch: readonly BlobRef[]): Promise<void> {
@@ -169,8 +169,8 @@ class Push {
     const failed = new Set<number>();
     const sending = pipe(
       this.packets(offered, unsent, failed),
-      paced(this.deps.pace, this.signal),
-      send(this.stream, { end: false }),
+      throttlePackets(this.deps.pace, this.signal),
+      toStreamSink(this.stream, { end: false }),
     );
     const confirming = this.confirmations(offered, storeId, new Set(unsent.keys()), failed);
     await this.awaitAll(sending, confirming);
@@ -186,7 +186,7 @@ class Push {
     failed: ReadonlySet<number>,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const small = [...unsent.keys()].filter(
-      (item) => unsent.get(item)?.has(0) && (offered[item] as OfferedItem).size <= SMALL_BYTES_MAX,
+      (item) => unsent.get(item)?.has(0) && (offered[item] as OfferedItem).size <= SMALL_BLOB_BYTES_MAX,
     );
     while (small.length > 0) {
       const items = small.splice(0, BLOB_READ_AHEAD_MAX);
@@ -198,25 +198,26 @@ class Push {
         const { manifest } = offered[item] as OfferedItem;
         const content = read[index];
         // Leave an unreadable blob to the regular pipeline, which reports the error.
-        if (manifest === undefined || content === undefined || !chunkMatches(manifest, 0, content)) continue;
+        if (manifest === undefined || content === undefined || !isValidChunk(manifest, 0, content)) continue;
         unsent.delete(item);
-        parts.push(pieceHeader({ item, chunk: 0, content }), content);
+        parts.push(encodeChunkHeader({ item, chunk: 0, content }), content);
       }
       yield Buffer.concat(parts);
     }
     yield* pipe(
       this.missing(offered, unsent, failed),
-      readAhead<Piece>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
-      untilGivenUp,
+      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
+      skipAbortedBlobs,
       this.chunks.reusing(this.stream),
-      toPackets,
+      batchIntoPackets,
     );
   }
 
   /** Closes the stream for writing and waits for the holder to close its side. */
   async end(): Promise<void> {
     await this.stream.closeWrite();
-    for await (const _ of this.reader.rest()) throw broken('received data after the last confirmation');
+    for await (const _ of this.reader.rest())
+      throw createBlobProtocolError('received data after the last confirmation');
   }
 
   abort(error: Error): void {
@@ -242,7 +243,7 @@ class Push {
       }
     });
     const offered = (await Promise.all(read)).filter((item) => item !== undefined);
-    const items = offered.map(({ id, size, manifest }): OfferItem => {
+    const items = offered.map(({ id, size, manifest }): OfferedBlob => {
       return { id, size, manifest: manifest && manifestToBytes(manifest) };
     });
     await writeFrame(this.stream, encodeRequest({ kind: 'offer', items }));
@@ -259,10 +260,10 @@ class Push {
     offered: readonly OfferedItem[],
     unsent: ReadonlyMap<number, Bitmap>,
     failed: ReadonlySet<number>,
-  ): Generator<Work<Piece>, void, undefined> {
+  ): Generator<ReadAheadTask<ChunkMessage>, void, undefined> {
     for (const [item, chunks] of unsent) {
       const { id, size, manifest: known } = offered[item] as OfferedItem;
-      let manifest: Promise<Manifest> | undefined = known && Promise.resolve(known);
+      let manifest: Promise<BlobManifest> | undefined = known && Promise.resolve(known);
       let hasFailed = false;
       for (const chunk of chunks.present()) {
         if (hasFailed) break;
@@ -271,7 +272,7 @@ class Push {
           yield { bytes: 0, run: async () => ({ item, chunk, content }) };
           break;
         }
-        const run = async (): Promise<Piece> => {
+        const run = async (): Promise<ChunkMessage> => {
           try {
             manifest ??= this.deps.blobs.manifest(id);
             return { item, chunk, content: await this.chunks.read(id, await manifest, chunk) };
@@ -293,7 +294,7 @@ class Push {
   ): Promise<void> {
     while (waiting.size > 0) {
       for (const { item, failure } of await readConfirm(this.reader)) {
-        if (!waiting.delete(item)) throw broken('received an unexpected confirmation');
+        if (!waiting.delete(item)) throw createBlobProtocolError('received an unexpected confirmation');
         const { id } = offered[item] as OfferedItem;
         if (failure === undefined) {
           this.request.onOutcome({ id, held: true, storeId, sent: true });
@@ -320,6 +321,6 @@ class Push {
 
   private toRefusal(blob: BlobId, error: unknown): { code: string; reason: string } {
     if (!isDomainError(error)) this.deps.log.error({ blob, err: error }, 'failed to read a blob for sending');
-    return refusalOf(error);
+    return errorToBlobRefusal(error);
   }
 }

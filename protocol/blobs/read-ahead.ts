@@ -2,14 +2,14 @@
  * Starts tasks ahead of demand and yields their results in order, which hides disk latency when reading many small
  * files. Limited by task count and by bytes.
  */
-export interface Work<T> {
+export interface ReadAheadTask<T> {
   bytes: number;
   run(): Promise<T>;
 }
 
 /** Returns an it-pipe transform that runs tasks concurrently within the limits and yields their results in order. */
 export function readAhead<T>(options: { bytesMax: number; worksMax: number }) {
-  return async function* (tasks: Iterable<Work<T>>): AsyncGenerator<T, void, undefined> {
+  return async function* (tasks: Iterable<ReadAheadTask<T>>): AsyncGenerator<T, void, undefined> {
     const running: { bytes: number; result: Promise<T> }[] = [];
     let bytes = 0;
     try {

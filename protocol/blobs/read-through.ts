@@ -1,30 +1,30 @@
 /**
  * Reads remote blobs while they are being fetched. Readers share one fetch and receive each chunk as soon as it is
- * verified. The chunks that they wait for are fetched first. See docs/decisions/033.
+ * verified. The chunks that they wait for are fetched first. See docs/design/decisions/033.
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { within } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobId, BlobStore, ComingBlob, OnComing } from './blob.js';
+import type { BlobId, BlobStore, IncomingBlob, IncomingBlobCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 
 /** How long a fetch continues after its last reader leaves, since the next range is often requested soon. */
-export const LINGER_MS = 10_000;
+export const FETCH_LINGER_MS = 10_000;
 /** Delay before searching for holders again, after all sources failed during a read. */
-export const REFETCH_MS = 1000;
+export const REFETCH_DELAY_MS = 1000;
 
-export interface Reading {
+export interface BlobReadRequest {
   id: BlobId;
   /** Fetches the blob into the store. Not called if another reader's fetch is in progress. */
-  fetch: (signal: AbortSignal, onIncoming: OnComing) => Promise<unknown>;
+  fetch: (signal: AbortSignal, onIncoming: IncomingBlobCallback) => Promise<unknown>;
   /** Timeout for each chunk. The read as a whole has no time limit. */
   waitMs: number;
   signal?: AbortSignal | undefined;
 }
 
-export class ReadThrough {
+export class ReadThroughBlobReader {
   private readonly fetches = new Map<BlobId, SharedFetch>();
 
   constructor(private readonly deps: { blobs: Pick<BlobStore, 'has' | 'read'>; clock: Clock }) {}
@@ -33,7 +33,7 @@ export class ReadThrough {
    * Resolves when the blob is stored locally or a holder has started sending it.
    * @throws The fetch's error, or the signal's reason
    */
-  async open(request: Reading): Promise<void> {
+  async open(request: BlobReadRequest): Promise<void> {
     if (this.deps.blobs.has(request.id)) return;
     await within(this.deps.clock, request.waitMs, request.signal, (limit) =>
       this.getSharedFetch(request).use(limit, async (coming) => coming),
@@ -41,7 +41,7 @@ export class ReadThrough {
   }
 
   /** Reads the range from `start` to `end` (exclusive), fetching chunks as needed. */
-  async *read(request: Reading, { start, end }: { start: number; end: number }): AsyncGenerator<Uint8Array> {
+  async *read(request: BlobReadRequest, { start, end }: { start: number; end: number }): AsyncGenerator<Uint8Array> {
     const { blobs, clock } = this.deps;
     let position = start;
     while (position < end) {
@@ -58,21 +58,21 @@ export class ReadThrough {
   }
 
   /** Waits for one chunk, retrying the fetch if necessary. Returns undefined once the whole blob is in the store. */
-  private async chunk(request: Reading, index: number, limit: AbortSignal): Promise<Uint8Array | undefined> {
+  private async chunk(request: BlobReadRequest, index: number, limit: AbortSignal): Promise<Uint8Array | undefined> {
     while (!this.deps.blobs.has(request.id)) {
       try {
         return await this.getSharedFetch(request).use(limit, (coming) => coming.chunk(index, limit));
       } catch (error) {
         if (!isDomainError(error) || error.kind !== 'unavailable' || error.code === 'blobs/stopped') throw error;
-        await sleep(this.deps.clock, REFETCH_MS, limit);
+        await sleep(this.deps.clock, REFETCH_DELAY_MS, limit);
       }
     }
     return undefined;
   }
 
-  private getSharedFetch({ id, fetch }: Reading): SharedFetch {
+  private getSharedFetch({ id, fetch }: BlobReadRequest): SharedFetch {
     const { blobs, clock } = this.deps;
-    const run: Reading['fetch'] = async (signal, onIncoming) => {
+    const run: BlobReadRequest['fetch'] = async (signal, onIncoming) => {
       await fetch(signal, onIncoming);
       if (!blobs.has(id)) throw blobErrors('not-found', { blob: id });
     };
@@ -86,14 +86,14 @@ export class ReadThrough {
 class SharedFetch {
   private readonly stop = new AbortController();
   private readonly changes = new Listeners();
-  private incoming: ComingBlob | undefined;
+  private incoming: IncomingBlob | undefined;
   private outcome: 'stored' | { error: unknown } | undefined;
   private readers = 0;
   private cancelLinger: Cancel | undefined;
 
   constructor(
     private readonly clock: Clock,
-    fetch: Reading['fetch'],
+    fetch: BlobReadRequest['fetch'],
     private readonly onEnd: () => void,
   ) {
     fetch(this.stop.signal, (coming) => {
@@ -106,7 +106,7 @@ class SharedFetch {
   }
 
   /** Runs `read` once the transfer has started. Returns undefined if the blob is completely stored first. */
-  async use<T>(signal: AbortSignal, read: (coming: ComingBlob) => Promise<T>): Promise<T | undefined> {
+  async use<T>(signal: AbortSignal, read: (coming: IncomingBlob) => Promise<T>): Promise<T | undefined> {
     this.cancelLinger?.();
     this.readers += 1;
     try {
@@ -119,7 +119,7 @@ class SharedFetch {
     } finally {
       this.readers -= 1;
       if (this.readers === 0 && this.outcome === undefined) {
-        this.cancelLinger = this.clock.after(LINGER_MS, () =>
+        this.cancelLinger = this.clock.after(FETCH_LINGER_MS, () =>
           this.end({ error: new Error('the fetch has no readers left') }),
         );
       }

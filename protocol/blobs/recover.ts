@@ -9,38 +9,38 @@ import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promis
 import { dirname, join } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
-import { isDomainError, reasonText } from '../runtime/errors.js';
+import { getErrorMessage, isDomainError } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import { type Backlog, NOT_REMADE } from './backlog.js';
-import type { BlobFile, BlobId, Reinstated } from './blob.js';
+import { RECREATE_FAILED_REASON, type SmallBlobSyncQueue } from './backlog.js';
+import type { BlobFile, BlobId, BlobRecheckResult } from './blob.js';
+import { BlobCommitter, type RemoteBlobStorage } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
-import { describeSmall, encodeManifest, isBlobId, manifestId } from './manifest.js';
-import { type Elsewhere, Shelf } from './shelf.js';
+import { computeBlobId, encodeManifest, hashSmallBlob, isBlobId } from './manifest.js';
 
 /** Age after which an abandoned partial fetch is deleted. */
 const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
 
-export interface RecoverDeps {
+export interface BlobRecoveryDeps {
   /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
-  offsite?: Elsewhere | undefined;
+  offsite?: RemoteBlobStorage | undefined;
   index: BlobIndex;
-  shelf: Shelf;
-  backlog?: Pick<Backlog, 'recover'>;
+  shelf: BlobCommitter;
+  backlog?: Pick<SmallBlobSyncQueue, 'recover'>;
   clock: Clock;
   log: Logger;
 }
 
 /** Recovers the blob folder after a crash. Returns the recorded blobs that have no local file. */
-export async function recover(deps: RecoverDeps, folder: string): Promise<ReadonlySet<BlobId>> {
+export async function recoverBlobStore(deps: BlobRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   for (const name of await readdir(join(folder, 'tmp'))) await rm(join(folder, 'tmp', name), { force: true });
   await deps.backlog?.recover();
   await dropStalePartials(deps, join(folder, 'partial'));
   return compareWithRecords(deps, folder);
 }
 
-async function dropStalePartials(deps: RecoverDeps, folder: string): Promise<void> {
+async function dropStalePartials(deps: BlobRecoveryDeps, folder: string): Promise<void> {
   const names = new Set(await readdir(folder));
   for (const name of names) {
     const file = join(folder, name);
@@ -56,11 +56,11 @@ async function dropStalePartials(deps: RecoverDeps, folder: string): Promise<voi
   }
 }
 
-async function compareWithRecords(deps: RecoverDeps, folder: string): Promise<ReadonlySet<BlobId>> {
+async function compareWithRecords(deps: BlobRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   const missing = new Set(deps.index.ids());
-  for (const subfolder of Shelf.fans()) {
+  for (const subfolder of BlobCommitter.fans()) {
     for (const name of await readdir(join(folder, subfolder))) {
-      if (missing.delete(name) || deps.index.damage(name)?.reason === NOT_REMADE) continue;
+      if (missing.delete(name) || deps.index.damage(name)?.reason === RECREATE_FAILED_REASON) continue;
       if (!isBlobId(name) || !name.endsWith(subfolder)) {
         deps.log.warn({ file: join(subfolder, name) }, 'ignoring an unexpected file in the blob folder');
         continue;
@@ -79,12 +79,12 @@ async function compareWithRecords(deps: RecoverDeps, folder: string): Promise<Re
   return missing;
 }
 
-async function indexOrQuarantine(deps: RecoverDeps, id: BlobId): Promise<void> {
+async function indexOrQuarantine(deps: BlobRecoveryDeps, id: BlobId): Promise<void> {
   const file = deps.shelf.path(id);
   let reason: string;
   try {
     const { size, manifest } = await hashFile(file);
-    if (manifestId(manifest) === id) {
+    if (computeBlobId(manifest) === id) {
       // The process may have crashed before syncing the file and its folder.
       await syncPath(file);
       await syncPath(dirname(file));
@@ -98,7 +98,7 @@ async function indexOrQuarantine(deps: RecoverDeps, id: BlobId): Promise<void> {
   } catch (error) {
     // The blob was never confirmed to anyone, so it can wait for the next start.
     if (isDomainError(error, 'blobs/bucket-away')) return;
-    reason = reasonText(error);
+    reason = getErrorMessage(error);
   }
   deps.log.error({ blob: id, reason }, 'quarantined an invalid blob file that had no record');
   await rename(file, deps.shelf.quarantinePath(id));
@@ -108,21 +108,24 @@ async function indexOrQuarantine(deps: RecoverDeps, id: BlobId): Promise<void> {
  * Restores a blob marked as damaged if an intact copy exists: in the store, in quarantine, or on a disk that was
  * mounted late.
  */
-export async function reinstate(deps: Pick<RecoverDeps, 'index' | 'shelf' | 'log'>, id: BlobId): Promise<Reinstated> {
+export async function restoreBlobIfIntact(
+  deps: Pick<BlobRecoveryDeps, 'index' | 'shelf' | 'log'>,
+  id: BlobId,
+): Promise<BlobRecheckResult> {
   const { index, shelf, log } = deps;
   // If the content row still exists, no file of this blob is known to be synced, so recreate the file.
   const bytes = await index.row(id);
   if (bytes !== undefined) {
-    await shelf.place({ ...describeSmall(bytes), bytes });
+    await shelf.place({ ...hashSmallBlob(bytes), bytes });
     log.info({ blob: id }, 'recreated a small blob file from the store');
     return 'whole';
   }
-  let found: Reinstated = 'unreadable';
+  let found: BlobRecheckResult = 'unreadable';
   for (const file of [shelf.path(id), shelf.quarantinePath(id)]) {
     const hashed = await hashFile(file).catch(() => undefined);
     if (hashed === undefined) continue;
     found = 'wrong';
-    if (manifestId(hashed.manifest) !== id) continue;
+    if (computeBlobId(hashed.manifest) !== id) continue;
     await shelf.place({ blob: id, file, ...hashed });
     log.info({ blob: id }, 'restored a blob that was marked as damaged but is intact');
     return 'whole';
@@ -139,17 +142,17 @@ export interface HashedFile {
 export async function hashFile(path: string, signal?: AbortSignal): Promise<HashedFile> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
-    return await hashHandle(file, signal);
+    return await hashFileHandle(file, signal);
   } finally {
     await file.close();
   }
 }
 
-export async function hashHandle(file: FileHandle, signal?: AbortSignal): Promise<HashedFile> {
-  return hashAll(file, (await file.stat()).size, signal);
+export async function hashFileHandle(file: FileHandle, signal?: AbortSignal): Promise<HashedFile> {
+  return hashBlobContent(file, (await file.stat()).size, signal);
 }
 
-export async function hashAll(
+export async function hashBlobContent(
   file: Pick<BlobFile, 'read'>,
   expected: number,
   signal?: AbortSignal,

@@ -10,13 +10,13 @@
 import { z } from 'zod';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
-import { Background, type Part } from '../runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { readJson, type Store } from '../runtime/store/store.js';
-import { Wakeup } from '../runtime/waiting/wakeup.js';
-import type { BlobId, BlobStore, KeptBlob } from './blob.js';
-import { errnoOf } from './disk.js';
-import { matchesId } from './integrity.js';
+import { WakeupSignal } from '../runtime/waiting/wakeup.js';
+import type { BlobId, BlobStore, RetainedBlob } from './blob.js';
+import { getErrnoCode } from './disk.js';
+import { verifyBlobContent } from './integrity.js';
 
 export interface ScrubStatus {
   /** Damaged blobs, which are not served until they have been fetched again. */
@@ -29,7 +29,7 @@ export interface ScrubStatus {
   checkedAgoMs: number | null;
 }
 
-export interface ScrubDeps {
+export interface BlobScrubberDeps {
   blobs: Pick<BlobStore, 'list' | 'read' | 'has' | 'quarantine' | 'reinstate' | 'damaged' | 'usage'>;
   store: Pick<Store, 'get' | 'commit'>;
   /** Fetches a replacement for a damaged blob from another holder. */
@@ -68,7 +68,7 @@ const roundSchema = z.object({
 });
 type Round = z.output<typeof roundSchema>;
 
-export interface Progress {
+export interface ScrubProgress {
   now: number;
   begunAt: number;
   withinMs: number;
@@ -79,16 +79,16 @@ export interface Progress {
 }
 
 /** Returns how long the scrub should pause before its next read. */
-export function restMs({ now, begunAt, withinMs, done, total, isBusy }: Progress): number {
+export function getScrubPauseMs({ now, begunAt, withinMs, done, total, isBusy }: ScrubProgress): number {
   const share = Math.min(1, done / Math.max(1, total));
   const aheadMs = begunAt + withinMs * TARGET_FRACTION * share - now;
   const isLate = begunAt + withinMs * share < now;
   return Math.max(0, aheadMs, isBusy && !isLate ? BUSY_MS : 0);
 }
 
-export class Scrub implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class BlobScrubber implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private round: Round;
   private savedAt = 0;
   private healed = 0;
@@ -97,11 +97,11 @@ export class Scrub implements Part {
   private readonly confirmedCorrupt = new Set<BlobId>();
 
   constructor(
-    private readonly deps: ScrubDeps,
+    private readonly deps: BlobScrubberDeps,
     private readonly options: { withinMs: number },
   ) {
-    this.background = new Background({ log: deps.log });
-    this.wakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
     this.round = { begunAt: deps.clock.now(), done: 0, checkedAt: null };
   }
 
@@ -142,7 +142,7 @@ export class Scrub implements Part {
 
   private async checkBatch(signal: AbortSignal): Promise<void> {
     const { blobs, clock } = this.deps;
-    const batch: KeptBlob[] = [];
+    const batch: RetainedBlob[] = [];
     for await (const blob of blobs.list(this.round.after)) if (batch.push(blob) >= BATCH_SIZE) break;
     if (batch.length === 0) {
       const now = clock.now();
@@ -171,8 +171,8 @@ export class Scrub implements Part {
   /** Verifies a blob and quarantines it if it is corrupt. Rejects if the file cannot be read. */
   private async check(blob: BlobId, rest: (bytes: number) => Promise<void>, signal: AbortSignal): Promise<void> {
     try {
-      if (await matchesId(this.deps.blobs, blob, rest)) return;
-      if (await matchesId(this.deps.blobs, blob, (bytes) => this.pause(bytes, signal))) return;
+      if (await verifyBlobContent(this.deps.blobs, blob, rest)) return;
+      if (await verifyBlobContent(this.deps.blobs, blob, (bytes) => this.pause(bytes, signal))) return;
       await this.deps.blobs.quarantine(blob, 'its content no longer matches its hash');
     } catch (error) {
       // The blob was deleted in the meantime.
@@ -198,7 +198,14 @@ export class Scrub implements Part {
       const total = usage.bytes + usage.blobs * FILE_BYTES;
       const { begunAt, done } = this.round;
       // Cap each pause: timers overflow after 24 days, and the amount of data may change.
-      const due = restMs({ now: clock.now(), begunAt, withinMs: this.options.withinMs, done, total, isBusy: isBusy() });
+      const due = getScrubPauseMs({
+        now: clock.now(),
+        begunAt,
+        withinMs: this.options.withinMs,
+        done,
+        total,
+        isBusy: isBusy(),
+      });
       pauseMs = Math.min(IDLE_MS, due);
     } while (pauseMs > 0);
   }
@@ -216,7 +223,7 @@ export class Scrub implements Part {
       await this.check(blob, (bytes) => this.pause(bytes, signal), signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (errnoOf(error) !== 'EIO' || !(await isElsewhere?.(blob, signal))) return;
+      if (getErrnoCode(error) !== 'EIO' || !(await isElsewhere?.(blob, signal))) return;
       await blobs.quarantine(blob, 'the disk cannot read it');
     }
     this.unreadable.delete(blob);

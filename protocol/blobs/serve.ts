@@ -7,75 +7,77 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { ByteStream, Host } from '../runtime/p2p/host.js';
-import { FrameReader, send, writeFrame } from '../wire/bulk.js';
-import { BLOB_READ_AHEAD_BYTES_MAX, BLOB_READ_AHEAD_MAX, LIMITS, PROTOCOLS } from '../wire/limits.js';
+import { FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
+import { BLOB_READ_AHEAD_BYTES_MAX, BLOB_READ_AHEAD_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
-import { Quota } from '../wire/quota.js';
-import type { BlobAccess, WrongBytes } from './access.js';
+import { PeerRateLimiter } from '../wire/quota.js';
+import type { BlobAccessPolicy, CorruptDataReport } from './access.js';
 import { Bitmap } from './bitmap.js';
-import type { BlobId, BlobStore, Manifest } from './blob.js';
+import type { BlobId, BlobManifest, BlobStore } from './blob.js';
 import { ChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
-import type { FastLane } from './fast-lane.js';
-import type { Run } from './fetch-plan.js';
+import type { FastTransferChannel } from './fast-lane.js';
+import type { ChunkRange } from './fetch-plan.js';
 import {
+  type BlobProtocolRequest,
+  batchIntoPackets,
+  type ChunkMessage,
   encodeGetReply,
   encodeHaveReply,
-  type Piece,
-  type Request,
+  errorToBlobRefusal,
   readRequest,
-  refusalOf,
-  toPackets,
-  untilGivenUp,
+  skipAbortedBlobs,
 } from './frames.js';
-import { GuardedStream } from './guarded-stream.js';
-import { Holding } from './hold.js';
+import { IdleTimeoutStream } from './guarded-stream.js';
 import { chunkLength, manifestToBytes } from './manifest.js';
-import { type Pace, paced } from './pace.js';
-import { readAhead, type Work } from './read-ahead.js';
+import { type BandwidthThrottle, throttlePackets } from './pace.js';
+import { BlobPushReceiver } from './push-receiver.js';
+import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
 /** Files outside the store that peers may fetch as blobs. They can be withdrawn at any time, so they never count as copies. */
 export type PublishedBlobs = Pick<BlobStore, 'has' | 'path' | 'manifest' | 'quarantine'>;
 
-export interface ServeDeps {
+export interface BlobServerDeps {
   host: Pick<Host, 'handle'>;
-  fastLane?: Pick<FastLane, 'serve'> | undefined;
+  fastLane?: Pick<FastTransferChannel, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
-  published?: { blobs: PublishedBlobs; mayServe(peer: string): boolean; pace?: Pace | undefined } | undefined;
-  access: BlobAccess;
+  published?:
+    | { blobs: PublishedBlobs; mayServe(peer: string): boolean; pace?: BandwidthThrottle | undefined }
+    | undefined;
+  access: BlobAccessPolicy;
   clock: Clock;
   log: Logger;
   /** Called when a peer pushes a chunk that does not match its manifest. */
-  onWrongBytes?: (report: WrongBytes) => void;
+  onWrongBytes?: (report: CorruptDataReport) => void;
 }
 
-export interface ServeOptions {
+export interface BlobServerOptions {
   /** Identifies this holder's store. It changes at every init or restore, which invalidates earlier confirmations. */
   storeId: string;
 }
 
-export async function serveBlobs(deps: ServeDeps, options: ServeOptions): Promise<void> {
-  const quota = new Quota({ perMinute: LIMITS.blob.callsPerMinuteMax });
+export async function serveBlobs(deps: BlobServerDeps, options: BlobServerOptions): Promise<void> {
+  const quota = new PeerRateLimiter({ perMinute: PROTOCOL_LIMITS.blob.callsPerMinuteMax });
   const handleStream = async (inner: ByteStream) => {
-    const stream = new GuardedStream(inner, deps.clock, LIMITS.blob.deadlineMs);
+    const stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
     const session = new BlobSession(deps, options, stream);
     await session.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
   };
-  await deps.host.handle(PROTOCOLS.blob, LIMITS.blob, handleStream);
+  await deps.host.handle(PROTOCOLS.blob, PROTOCOL_LIMITS.blob, handleStream);
   await deps.fastLane?.serve(handleStream);
 }
 
-type GetRequest = Extract<Request, { kind: 'get' }>;
+type GetRequest = Extract<BlobProtocolRequest, { kind: 'get' }>;
 
 class BlobSession {
   private readonly reader: FrameReader;
   private readonly chunks: ChunkReader;
   private readonly publishedChunks: ChunkReader | undefined;
-  private last: { id: BlobId; manifest: Manifest } | undefined;
+  private last: { id: BlobId; manifest: BlobManifest } | undefined;
 
   constructor(
-    private readonly deps: ServeDeps,
-    private readonly options: ServeOptions,
+    private readonly deps: BlobServerDeps,
+    private readonly options: BlobServerOptions,
     private readonly stream: ByteStream,
   ) {
     this.reader = new FrameReader(stream);
@@ -95,9 +97,10 @@ class BlobSession {
     }
   }
 
-  private async handleRequest(request: Request): Promise<void> {
+  private async handleRequest(request: BlobProtocolRequest): Promise<void> {
     const { stream, reader } = this;
-    if (request.kind === 'offer') return new Holding(this.deps, { stream, reader }, this.options).run(request.items);
+    if (request.kind === 'offer')
+      return new BlobPushReceiver(this.deps, { stream, reader }, this.options).run(request.items);
     if (request.kind === 'get') return this.handleGet(request);
     const served: BlobId[] = [];
     for (const id of request.ids) if (await this.isServed(id)) served.push(id);
@@ -116,7 +119,7 @@ class BlobSession {
     const { published } = this.deps;
     const files = published?.blobs.has(id) && published.mayServe(this.stream.remotePeer) ? published.blobs : undefined;
     const chunks = (files && this.publishedChunks) ?? this.chunks;
-    let manifest: Manifest;
+    let manifest: BlobManifest;
     try {
       const decision = files ? undefined : await this.deps.access.mayServe(this.stream.remotePeer, id);
       if (decision?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: decision.reason });
@@ -131,12 +134,12 @@ class BlobSession {
     if (isManifestWanted) await this.stream.write(manifestToBytes(manifest));
     await pipe(
       this.reads(chunks, id, manifest, { start, count: given }),
-      readAhead<Piece>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
-      untilGivenUp,
+      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
+      skipAbortedBlobs,
       chunks.reusing(this.stream),
-      toPackets,
-      paced(files && published?.pace),
-      send(this.stream, { end: false }),
+      batchIntoPackets,
+      throttlePackets(files && published?.pace),
+      toStreamSink(this.stream, { end: false }),
     );
   }
 
@@ -144,7 +147,7 @@ class BlobSession {
    * Returns a manifest, caching the last one. Requests for a blob are consecutive, and large manifests are slow to
    * read.
    */
-  private async getManifest(id: BlobId, blobs: PublishedBlobs = this.deps.blobs): Promise<Manifest> {
+  private async getManifest(id: BlobId, blobs: PublishedBlobs = this.deps.blobs): Promise<BlobManifest> {
     if (this.last?.id === id && blobs.has(id)) return this.last.manifest;
     this.last = { id, manifest: await blobs.manifest(id) };
     return this.last.manifest;
@@ -154,9 +157,9 @@ class BlobSession {
   private *reads(
     chunks: ChunkReader,
     id: BlobId,
-    manifest: Manifest,
-    { start, count }: Run,
-  ): Generator<Work<Piece>, void, undefined> {
+    manifest: BlobManifest,
+    { start, count }: ChunkRange,
+  ): Generator<ReadAheadTask<ChunkMessage>, void, undefined> {
     for (let chunk = start; chunk < start + count; chunk++) {
       yield {
         bytes: chunkLength(manifest.size, chunk),
@@ -173,6 +176,6 @@ class BlobSession {
 
   private toRefusal(blob: BlobId, error: unknown): BlobRefusal {
     if (!isDomainError(error)) this.deps.log.error({ blob, err: error }, 'failed to serve a blob');
-    return refusalOf(error);
+    return errorToBlobRefusal(error);
   }
 }

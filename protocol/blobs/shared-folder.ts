@@ -22,13 +22,13 @@ import { basename, dirname, join, resolve, sep } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../runtime/data-folder.js';
 import { defineErrors, describeError, isDomainError } from '../runtime/errors.js';
-import { makeFolders, syncPath } from '../runtime/folders.js';
+import { createFoldersDurably, syncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
-import { errnoOf } from './disk.js';
-import { Shelf } from './shelf.js';
+import { BlobCommitter } from './blob-committer.js';
+import { getErrnoCode } from './disk.js';
 
-export const shareErrors = defineErrors('shared-folder', {
+export const sharedFolderErrors = defineErrors('shared-folder', {
   missing: {
     kind: 'unavailable',
     say: 'The shared folder {folder} does not exist or is not a folder.',
@@ -57,15 +57,15 @@ export const shareErrors = defineErrors('shared-folder', {
 });
 
 /** Name prefix of the nodes' subfolders in the shared folder. Other entries are ignored. */
-export const SUBFOLDER_PREFIX = 'node-';
-export const MANIFESTS = 'manifests';
+export const NODE_SUBFOLDER_PREFIX = 'node-';
+export const MANIFESTS_FOLDER_NAME = 'manifests';
 const NOTE = 'shared-folder.json';
 
 export { NOTE as SHARE_NOTE };
 
 const locationSchema = z.object({ folders: z.array(z.string().min(1)).max(100) });
 
-export interface BlobPlaces {
+export interface BlobFolderOptions {
   dataFolder: string;
   sharedFolder: string | null;
   peerId: string;
@@ -80,11 +80,14 @@ interface Deps {
  * Returns the configured blob folder, after moving this node's files there from earlier locations.
  * @throws `shared-folder/…`
  */
-export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, peerId }: BlobPlaces): Promise<string> {
+export async function prepareBlobFolder(
+  deps: Deps,
+  { dataFolder, sharedFolder, peerId }: BlobFolderOptions,
+): Promise<string> {
   const local = resolve(dataFolder, 'blobs');
   const recorded = await readLocationFile(join(dataFolder, NOTE));
   if (sharedFolder === null && recorded.length === 0) return local;
-  const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${SUBFOLDER_PREFIX}${peerId}`);
+  const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${NODE_SUBFOLDER_PREFIX}${peerId}`);
   const save = (folders: string[]) => writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders })}\n`);
   try {
     // Detect a share that is mounted under a new path, or a subfolder that the operator has moved.
@@ -93,9 +96,9 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
     const missing: string[] = [];
     for (const folder of recorded) ((await isFolder(folder)) ? former : missing).push(folder);
     // A rename can explain at most one missing folder.
-    if (missing.length > (isRenamed ? 1 : 0)) throw shareErrors('files-away', { folder: missing[0] ?? '' });
+    if (missing.length > (isRenamed ? 1 : 0)) throw sharedFolderErrors('files-away', { folder: missing[0] ?? '' });
     if (sharedFolder !== null) await checkShare(sharedFolder, dataFolder);
-    await makeFolders(join(wanted, 'tmp'));
+    await createFoldersDurably(join(wanted, 'tmp'));
     if (wanted !== local && !recorded.includes(wanted)) save([...former, wanted]);
     const emptied: string[] = [];
     for (const folder of [local, ...former]) {
@@ -109,7 +112,7 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
     return wanted;
   } catch (cause) {
     if (isDomainError(cause)) throw cause;
-    throw shareErrors('unusable', { folder: wanted, reason: describeError(cause) }, { cause });
+    throw sharedFolderErrors('unusable', { folder: wanted, reason: describeError(cause) }, { cause });
   }
 }
 
@@ -117,7 +120,7 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
  * Returns the external folders that hold a data folder's blobs.
  * @throws `shared-folder/bad-note`
  */
-export function sharedPlaces(dataFolder: string): Promise<string[]> {
+export function readExternalBlobFolders(dataFolder: string): Promise<string[]> {
   return readLocationFile(join(dataFolder, NOTE));
 }
 
@@ -125,14 +128,14 @@ export function sharedPlaces(dataFolder: string): Promise<string[]> {
  * Returns every folder that may hold a data folder's blobs, without modifying anything.
  * @throws `shared-folder/files-away`
  */
-export async function blobFoldersOf(dataFolder: string): Promise<string[]> {
+export async function listBlobFolders(dataFolder: string): Promise<string[]> {
   const recorded = await readLocationFile(join(dataFolder, NOTE));
-  for (const folder of recorded) if (!(await isFolder(folder))) throw shareErrors('files-away', { folder });
+  for (const folder of recorded) if (!(await isFolder(folder))) throw sharedFolderErrors('files-away', { folder });
   return [...recorded, resolve(dataFolder, 'blobs')];
 }
 
 /** Records in a new data folder that its blobs are already stored in `folder`. */
-export function noteBlobFolder(dataFolder: string, folder: string): void {
+export function recordBlobFolder(dataFolder: string, folder: string): void {
   writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders: [folder] })}\n`);
 }
 
@@ -140,16 +143,16 @@ async function readLocationFile(file: string): Promise<string[]> {
   try {
     return locationSchema.parse(JSON.parse(await readFile(file, 'utf8'))).folders;
   } catch (cause) {
-    if (errnoOf(cause) === 'ENOENT') return [];
-    throw shareErrors('bad-note', { file }, { cause });
+    if (getErrnoCode(cause) === 'ENOENT') return [];
+    throw sharedFolderErrors('bad-note', { file }, { cause });
   }
 }
 
 /** Validates the shared folder. Never creates it, which would fill the disk beneath an unmounted mount point. */
 async function checkShare(folder: string, dataFolder: string): Promise<void> {
-  if (!(await isFolder(folder))) throw shareErrors('missing', { folder });
+  if (!(await isFolder(folder))) throw sharedFolderErrors('missing', { folder });
   if (`${await realpath(folder)}${sep}`.startsWith(`${await realpath(dataFolder)}${sep}`)) {
-    throw shareErrors('in-data-folder', { folder });
+    throw sharedFolderErrors('in-data-folder', { folder });
   }
 }
 
@@ -157,7 +160,7 @@ async function isFolder(path: string): Promise<boolean> {
   try {
     return (await stat(path)).isDirectory();
   } catch (error) {
-    if (errnoOf(error) === 'ENOENT' || errnoOf(error) === 'ENOTDIR') return false;
+    if (getErrnoCode(error) === 'ENOENT' || getErrnoCode(error) === 'ENOTDIR') return false;
     throw error;
   }
 }
@@ -173,7 +176,7 @@ async function isSameFolder({ random }: Deps, one: string, other: string): Promi
     await stat(join(one, probe));
     return true;
   } catch (error) {
-    if (errnoOf(error) !== 'ENOENT') throw error;
+    if (getErrnoCode(error) !== 'ENOENT') throw error;
     return false;
   } finally {
     await rm(join(other, probe), { force: true });
@@ -182,7 +185,7 @@ async function isSameFolder({ random }: Deps, one: string, other: string): Promi
 
 async function moveFiles({ log, random }: Deps, from: string, to: string): Promise<void> {
   let files = 0;
-  for (const part of [...Shelf.fans(), 'quarantine']) {
+  for (const part of [...BlobCommitter.fans(), 'quarantine']) {
     if (!(await isFolder(join(from, part)))) continue;
     const found = await readdir(join(from, part), { withFileTypes: true });
     const paths = found.filter((entry) => entry.isFile()).map(({ name }) => join(from, part, name));
@@ -213,8 +216,9 @@ async function duplicate(path: string, tempPath: string, folder: string): Promis
 
 /** Removes an emptied blob folder. Unknown files, and the folders that contain them, are left in place. */
 async function removeEmptied(folder: string): Promise<void> {
-  for (const part of ['tmp', 'partial', MANIFESTS]) await rm(join(folder, part), { recursive: true, force: true });
-  for (const part of [...Shelf.fans(), 'quarantine']) await rmdir(join(folder, part)).catch(() => {});
+  for (const part of ['tmp', 'partial', MANIFESTS_FOLDER_NAME])
+    await rm(join(folder, part), { recursive: true, force: true });
+  for (const part of [...BlobCommitter.fans(), 'quarantine']) await rmdir(join(folder, part)).catch(() => {});
   await rmdir(folder).catch(() => {});
   await syncPath(dirname(folder));
 }

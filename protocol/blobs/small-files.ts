@@ -17,11 +17,11 @@ import {
   writeSync,
 } from 'node:fs';
 import { lstat, open, realpath, unlink } from 'node:fs/promises';
-import { type Clock, nextTurn } from '../runtime/clock.js';
-import { READ_ONLY, systemDisk } from './disk.js';
+import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
+import { READ_ONLY_FILE_MODE, systemDisk } from './disk.js';
 
 /** Flags for opening a file read-only without following a symbolic link or blocking on a pipe. */
-export const PLAINLY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+export const SAFE_READ_OPEN_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 const SLICE_MS = 5;
 /** A synchronous call that takes longer than this counts as blocked on the disk. */
@@ -30,7 +30,7 @@ const WAITED_MS = 1;
 const WAITING_SHARE = 0.1;
 const WAITING_MS_MAX = 20;
 
-export class SmallFiles {
+export class SmallFileIo {
   private sliceMs = 0;
   private turn: Promise<void> | undefined;
   /** The time at which the blocking budget will have fully recovered. */
@@ -68,7 +68,7 @@ export class SmallFiles {
     const bytes = Buffer.allocUnsafe(length);
     return this.either(
       () => {
-        const fd = openSync(path, PLAINLY);
+        const fd = openSync(path, SAFE_READ_OPEN_FLAGS);
         try {
           return bytes.subarray(0, readSync(fd, bytes, 0, length, 0));
         } finally {
@@ -76,7 +76,7 @@ export class SmallFiles {
         }
       },
       async () => {
-        const file = await open(path, PLAINLY);
+        const file = await open(path, SAFE_READ_OPEN_FLAGS);
         const { bytesRead } = await file.read(bytes, 0, length, 0).finally(() => file.close());
         return bytes.subarray(0, bytesRead);
       },
@@ -105,12 +105,12 @@ export class SmallFiles {
   }
 
   private createDirectly(path: string, bytes: Uint8Array): void {
-    const fd = openSync(path, 'wx', READ_ONLY);
+    const fd = openSync(path, 'wx', READ_ONLY_FILE_MODE);
     try {
       try {
         for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at, at);
-        this.isMasked ??= (fstatSync(fd).mode & READ_ONLY) !== READ_ONLY;
-        if (this.isMasked) fchmodSync(fd, READ_ONLY);
+        this.isMasked ??= (fstatSync(fd).mode & READ_ONLY_FILE_MODE) !== READ_ONLY_FILE_MODE;
+        if (this.isMasked) fchmodSync(fd, READ_ONLY_FILE_MODE);
       } finally {
         closeSync(fd);
       }
@@ -121,7 +121,7 @@ export class SmallFiles {
   }
 
   private nextSlice(): Promise<void> {
-    this.turn ??= nextTurn().then(() => {
+    this.turn ??= yieldToEventLoop().then(() => {
       this.turn = undefined;
       this.sliceMs = 0;
     });

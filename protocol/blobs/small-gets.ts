@@ -5,20 +5,31 @@
 import { type Clock, sleep } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import type { ByteStream } from '../runtime/p2p/host.js';
-import { orAborted } from '../runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { encodeFrame, type FrameReader } from '../wire/bulk.js';
-import { BLOB_BATCHED_AT_ONCE, BLOB_BATCHED_BYTES_MAX, BLOB_BATCHED_STREAMS_MAX, LIMITS } from '../wire/limits.js';
+import {
+  BLOB_BATCHED_BYTES_MAX,
+  BLOB_BATCHED_STREAMS_MAX,
+  PROTOCOL_LIMITS,
+  SMALL_BLOB_FETCH_CONCURRENCY,
+} from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
-import { Quota } from '../wire/quota.js';
+import { PeerRateLimiter } from '../wire/quota.js';
 import type { BlobId } from './blob.js';
 import { blobErrors } from './errors.js';
-import { broken, encodeRequest, readGetReply, readPiece } from './frames.js';
+import { createBlobProtocolError, encodeRequest, readChunkHeader, readGetReply } from './frames.js';
 import { chunkCount, chunkLength, manifestLength } from './manifest.js';
-import { type BlobSource, dialSource, type LineDeps, onLine, type SourceLine } from './source-line.js';
+import {
+  type BlobSource,
+  type BlobSourceConnection,
+  type BlobSourceDialDeps,
+  dialSource,
+  withSourceConnection,
+} from './source-connection.js';
 
 /** The response to a small blob request. The manifest and content have not been verified yet. */
-export type SmallAnswer =
+export type SmallBlobResponse =
   | { is: 'given'; manifest: Uint8Array; bytes: Uint8Array }
   | { is: 'refused'; refusal: BlobRefusal }
   | { is: 'large' };
@@ -29,25 +40,25 @@ const BUSY_REQUESTS = 16;
 const IDLE_MS = 1000;
 const QUOTA_PAUSE_MS = 250;
 
-export class SmallGets {
+export class SmallBlobClient {
   private readonly pipelines = new Set<Pipeline>();
   /**
    * Limits requests to 75 % of the source's quota, leaving the rest for pushes and large fetches. Exceeding it aborts
    * the streams.
    */
-  private readonly quota = new Quota({ perMinute: LIMITS.blob.callsPerMinuteMax * 0.75 });
+  private readonly quota = new PeerRateLimiter({ perMinute: PROTOCOL_LIMITS.blob.callsPerMinuteMax * 0.75 });
 
-  constructor(private readonly deps: LineDeps) {}
+  constructor(private readonly deps: BlobSourceDialDeps) {}
 
   /**
    * Requests a small blob. `onProgress` is called for each earlier response on the same stream.
    * @throws Host and stream errors, or the signal's reason
    */
-  async get(source: BlobSource, id: BlobId, signal: AbortSignal, onProgress: () => void): Promise<SmallAnswer> {
+  async get(source: BlobSource, id: BlobId, signal: AbortSignal, onProgress: () => void): Promise<SmallBlobResponse> {
     const { clock } = this.deps;
     while (!this.quota.take(source.peer, clock.monotonic())) await sleep(clock, QUOTA_PAUSE_MS, signal);
     signal.throwIfAborted();
-    return orAborted(this.pipelineTo(source).get(id, onProgress), signal);
+    return raceWithAbortSignal(this.pipelineTo(source).get(id, onProgress), signal);
   }
 
   async stop(): Promise<void> {
@@ -66,7 +77,7 @@ export class SmallGets {
 }
 
 interface Request {
-  resolve(response: SmallAnswer): void;
+  resolve(response: SmallBlobResponse): void;
   reject(error: unknown): void;
   onProgress(): void;
 }
@@ -83,12 +94,14 @@ class Pipeline {
   private stream: ByteStream | undefined;
   private isEnding = false;
 
-  constructor(deps: LineDeps, source: BlobSource) {
+  constructor(deps: BlobSourceDialDeps, source: BlobSource) {
     const { signal } = this.stopping;
     this.peer = source.peer;
     this.clock = deps.clock;
     this.ended = dialSource(deps, source, signal)
-      .then((stream) => onLine(stream, { clock: deps.clock, signal }, (connection) => this.readResponses(connection)))
+      .then((stream) =>
+        withSourceConnection(stream, { clock: deps.clock, signal }, (connection) => this.readResponses(connection)),
+      )
       .catch((error: unknown) => {
         this.isEnding = true;
         for (const { reject } of this.requests.splice(0)) reject(error);
@@ -103,9 +116,9 @@ class Pipeline {
     return this.requests.length;
   }
 
-  get(id: BlobId, onProgress: () => void): Promise<SmallAnswer> {
+  get(id: BlobId, onProgress: () => void): Promise<SmallBlobResponse> {
     // Limit the queue: cancelled requests remain until answered, so they accumulate if the source hangs.
-    if (this.length >= BLOB_BATCHED_AT_ONCE) throw blobErrors('too-many');
+    if (this.length >= SMALL_BLOB_FETCH_CONCURRENCY) throw blobErrors('too-many');
     return new Promise((resolve, reject) => {
       this.requests.push({ resolve, reject, onProgress });
       this.unsent.push(encodeFrame(encodeRequest({ kind: 'get', id, manifest: true, start: 0, count: 1 })));
@@ -126,7 +139,7 @@ class Pipeline {
     stream.write(Buffer.concat(unsent.splice(0))).catch((error: unknown) => stream.abort(asError(error)));
   }
 
-  private async readResponses({ stream, reader }: SourceLine): Promise<void> {
+  private async readResponses({ stream, reader }: BlobSourceConnection): Promise<void> {
     this.stream = stream;
     this.flush();
     while (this.length > 0) {
@@ -141,10 +154,10 @@ class Pipeline {
   }
 }
 
-async function readResponse(reader: FrameReader): Promise<SmallAnswer> {
+async function readResponse(reader: FrameReader): Promise<SmallBlobResponse> {
   const { refusal, size, count } = await readGetReply(reader, 1);
   if (refusal !== undefined) return { is: 'refused', refusal };
-  if (count !== Math.min(1, chunkCount(size))) throw broken('received fewer chunks than requested');
+  if (count !== Math.min(1, chunkCount(size))) throw createBlobProtocolError('received fewer chunks than requested');
   const isLarge = size > BLOB_BATCHED_BYTES_MAX;
   const read = async (length: number) => {
     if (!isLarge) return reader.readExactly(length);
@@ -153,9 +166,9 @@ async function readResponse(reader: FrameReader): Promise<SmallAnswer> {
   };
   const manifest = await read(manifestLength(size));
   if (count === 0) return { is: 'given', manifest, bytes: new Uint8Array() };
-  const piece = await readPiece(reader);
+  const piece = await readChunkHeader(reader);
   if (piece.givenUp !== undefined) return { is: 'refused', refusal: piece.givenUp };
-  if (piece.chunk !== 0) throw broken('received a chunk that was not requested');
+  if (piece.chunk !== 0) throw createBlobProtocolError('received a chunk that was not requested');
   const bytes = await read(chunkLength(size, 0));
   return isLarge ? { is: 'large' } : { is: 'given', manifest, bytes };
 }

@@ -2,21 +2,21 @@
  * A small blob that is being received. Its single chunk stays in memory until it is committed, so it is fetched again
  * after a crash. States: open → finished | released.
  */
-import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
+import type { BlobId, BlobManifest, BufferOrBuffers, PartialBlob } from './blob.js';
+import type { BlobCommitter } from './blob-committer.js';
 import { blobErrors } from './errors.js';
-import { chunkMatches } from './manifest.js';
-import type { Shelf } from './shelf.js';
+import { isValidChunk } from './manifest.js';
 
-export class SmallPartial implements PartialBlob {
+export class InMemoryPartialBlob implements PartialBlob {
   private state: 'open' | 'finished' | 'released' = 'open';
   private bytes: Uint8Array | undefined;
   private ending: Promise<void> | undefined;
 
   constructor(
     /** `closed` is called once, when the partial blob is finished or released. */
-    private readonly deps: { shelf: Pick<Shelf, 'place'>; closed(): void },
+    private readonly deps: { shelf: Pick<BlobCommitter, 'place'>; closed(): void },
     readonly id: BlobId,
-    readonly manifest: Manifest,
+    readonly manifest: BlobManifest,
     private readonly manifestBytes: Uint8Array,
   ) {
     if (manifest.size === 0) this.bytes = new Uint8Array();
@@ -30,12 +30,12 @@ export class SmallPartial implements PartialBlob {
     return this.manifest.size === 0 || this.has(0) ? [] : [0];
   }
 
-  async write(chunk: number, bytes: Bytes): Promise<void> {
+  async write(chunk: number, bytes: BufferOrBuffers): Promise<void> {
     this.assertOpen();
     if (this.has(chunk)) return;
     // Copy the data, because a view would retain the whole network buffer, which may also be reused.
     const own = Buffer.concat(bytes instanceof Uint8Array ? [bytes] : bytes);
-    if (!chunkMatches(this.manifest, chunk, own)) throw blobErrors('wrong-bytes', { blob: this.id, chunk });
+    if (!isValidChunk(this.manifest, chunk, own)) throw blobErrors('wrong-bytes', { blob: this.id, chunk });
     this.bytes = own;
   }
 

@@ -4,7 +4,7 @@
  */
 import { blobErrors } from './errors.js';
 
-export interface SpaceOptions {
+export interface DiskSpaceOptions {
   /** Disk space to leave free for the rest of the machine, in bytes. */
   minFreeBytes: number;
   /**
@@ -14,12 +14,12 @@ export interface SpaceOptions {
   capacityBytes: number | null;
 }
 
-export interface SpaceDeps {
+export interface DiskSpaceDeps {
   freeBytes(): number;
   storedBytes(): number;
 }
 
-export interface Reservation {
+export interface DiskSpaceReservation {
   /**
    * Reserves additional bytes.
    * @throws `blobs/no-space`
@@ -31,12 +31,12 @@ export interface Reservation {
   release(): void;
 }
 
-export class Space {
+export class DiskSpaceTracker {
   private reservedBytes = 0;
 
   constructor(
-    private readonly deps: SpaceDeps,
-    private readonly options: SpaceOptions,
+    private readonly deps: DiskSpaceDeps,
+    private readonly options: DiskSpaceOptions,
   ) {}
 
   /** Returns the number of bytes that can still be written on this node. */
@@ -55,7 +55,7 @@ export class Space {
    * Reserves disk space. An upload of unknown size starts with 0 and grows its reservation.
    * @throws `blobs/no-space`
    */
-  reserve(bytes: number, kind: 'own' | 'copy'): Reservation {
+  reserve(bytes: number, kind: 'own' | 'copy'): DiskSpaceReservation {
     let held = 0;
     let released = false;
     const grow = (more: number) => {

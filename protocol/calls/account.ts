@@ -1,17 +1,17 @@
 /**
  * `/galaxy/account/1`, between nodes: operations that only an account's home node may perform, requested by the node
- * that the user is visiting before sign-in. See docs/protocol/account.md.
+ * that the user is visiting before sign-in. See docs/design/protocol/account.md.
  */
 import { z } from 'zod';
-import { roles } from '../account/kind.js';
-import { landingContent } from '../account/kinds/landing.js';
+import { roleIdsSchema } from '../account/kind.js';
+import { landingContentSchema } from '../account/kinds/landing.js';
 import { defineCall } from '../wire/rpc.js';
-import { entityId, peerId, token } from './shapes.js';
+import { entityId, peerId, signedTokenSchema } from './shapes.js';
 
 /** A sign-in result: the home node, and a token that signs the user's browser in to the network. */
-const signInResponse = z.object({ home: peerId, handOff: token.optional() });
+const signInResponse = z.object({ home: peerId, handOff: signedTokenSchema.optional() });
 
-const restrictionChange = z.object({ dataset: entityId, access: roles });
+const restrictionChange = z.object({ dataset: entityId, access: roleIdsSchema });
 export type RestrictionChange = z.output<typeof restrictionChange>;
 export const RESTRICTIONS_PER_CALL = 100;
 
@@ -69,11 +69,11 @@ export const accountCalls = {
     name: 'landing',
     request: z.object({
       uuid: z.uuid(),
-      runs: landingContent.shape.runs,
+      runs: landingContentSchema.shape.runs,
       account: entityId.optional(),
       claim: z.object({ secret: z.string().max(1024).optional() }).optional(),
     }),
-    response: z.object({ content: landingContent.optional() }),
+    response: z.object({ content: landingContentSchema.optional() }),
   }),
   /**
    * Tells the home of `account` that the access restrictions of some datasets changed, so that it updates their copies

@@ -1,6 +1,6 @@
-/** Calls with which an institution administers its users whose home is another node. See docs/protocol/account.md. */
+/** Calls with which an institution administers its users whose home is another node. See docs/design/protocol/account.md. */
 import { z } from 'zod';
-import { time } from '../account/kind.js';
+import { timestampSchema } from '../account/kind.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId } from './shapes.js';
 
@@ -10,8 +10,8 @@ const notification = z.object({
   variant: z.enum(['info', 'warning', 'urgent']),
   category: z.literal('message'),
   content: z.object({ subject: text, message: z.string().max(16_384) }),
-  publishedAt: time.optional(),
-  expiresAt: time.nullish(),
+  publishedAt: timestampSchema.optional(),
+  expiresAt: timestampSchema.nullish(),
 });
 
 const userAction = z.discriminatedUnion('type', [
@@ -50,7 +50,7 @@ export type UserActionResult<A extends UserAction> = z.output<(typeof userAction
  * Performs an administrative action on a user. The caller must be a node of the user's institution.
  * @throws `accounts/elsewhere`, `accounts/other-institution`
  */
-export const administerCall = defineCall({
+export const administerUserCall = defineCall({
   protocol: 'account',
   name: 'administer',
   request: z.object({ account: entityId, action: userAction }),

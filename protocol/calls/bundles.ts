@@ -1,12 +1,12 @@
 /**
- * `/galaxy/bundles/1`, between nodes: lists a node's bundles and offers bundles to it. See docs/protocol/bundles.md.
+ * `/galaxy/bundles/1`, between nodes: lists a node's bundles and offers bundles to it. See docs/design/protocol/bundles.md.
  */
 import { z } from 'zod';
 import { bundleId, signedBundle } from '../trust/bundle.js';
 import { nameSchema } from '../trust/credential.js';
 import { BUNDLES_PER_MESSAGE } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
-import { words } from './shapes.js';
+import { shortTextSchema } from './shapes.js';
 
 const bundles = z.array(signedBundle).max(BUNDLES_PER_MESSAGE);
 const cursor = z.string().max(200);
@@ -23,17 +23,17 @@ export const bundleListCall = defineCall({
  * an offer.
  */
 const offerMode = z.enum(['preview', 'offer', 'poll']);
-export type OfferMode = z.output<typeof offerMode>;
+export type BundleOfferMode = z.output<typeof offerMode>;
 
 const offerResponse = z.object({
   /** The state of each offered bundle. Bundles that the node neither has nor subscribes to are omitted. */
   bundles: z
-    .array(z.object({ id: bundleId, state: z.enum(['held', 'wanted', 'refused']), reason: words.optional() }))
+    .array(z.object({ id: bundleId, state: z.enum(['held', 'wanted', 'refused']), reason: shortTextSchema.optional() }))
     .max(BUNDLES_PER_MESSAGE),
   /** Bytes received so far of the bundle being fetched. A drain waits only while this changes. */
   receivedBytes: z.number().int().nonnegative(),
 });
-export type OfferResponse = z.output<typeof offerResponse>;
+export type BundleOfferResponse = z.output<typeof offerResponse>;
 
 export const bundleOfferCall = defineCall({
   protocol: 'bundles',

@@ -1,10 +1,10 @@
 /**
  * `/galaxy/catalog/1`: the tools and reference data that nodes have and that accounts require. See
- * docs/protocol/catalog.md.
+ * docs/design/protocol/catalog.md.
  */
 import { z } from 'zod';
 import { FINGERPRINT_BYTES } from '../account/catalog.js';
-import { needSchema } from '../account/needs.js';
+import { runRequirementSchema } from '../account/needs.js';
 import { PEERS_MAX } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId } from './shapes.js';
@@ -13,28 +13,28 @@ const protocol = 'catalog';
 
 export const CATALOG_ENTRIES_MAX = 90_000;
 /** Maximum length of each list of an account's required tools and reference data. */
-export const ACCOUNT_NEEDS_MAX = 128;
-export const NEEDS_PER_CALL_MAX = 256;
+export const ACCOUNT_REQUIREMENTS_MAX = 128;
+export const REQUIREMENTS_PER_CALL_MAX = 256;
 export const ACCOUNTS_PER_CALL_MAX = 50;
 
 const fingerprints = (max: number) => z.array(z.string().regex(/^(?:[0-9a-f]{16}){1,2}$/)).max(max);
-const needs = fingerprints(NEEDS_PER_CALL_MAX);
+const needs = fingerprints(REQUIREMENTS_PER_CALL_MAX);
 const accounts = z.array(entityId).max(ACCOUNTS_PER_CALL_MAX);
 
 const demandReport = z.object({
   account: entityId,
   /** Requirements of the account's unfinished jobs and workflow invocations. */
-  open: fingerprints(ACCOUNT_NEEDS_MAX),
+  open: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
   /** Requirements of one job or step whose inputs are ready. Empty unless the caller lacks something in `open`. */
-  next: fingerprints(ACCOUNT_NEEDS_MAX),
+  next: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
   /** Requirements of the work submitted since the last report. */
-  used: fingerprints(ACCOUNT_NEEDS_MAX),
+  used: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
   /** Whether unfinished work has pinned versions or digests that a 0.2.0 node would ignore. */
   isPinned: z.boolean(),
   /** Whether unfinished work reads reference data, for which a 0.2.0 node would use any data with the same key. */
   readsReferences: z.boolean(),
 });
-export type DemandReport = z.output<typeof demandReport>;
+export type AccountRequirementsReport = z.output<typeof demandReport>;
 
 export const catalogCalls = {
   /** Replaces the caller's catalog, given in base64. */
@@ -55,8 +55,8 @@ export const catalogCalls = {
   newerDigests: defineCall({
     protocol,
     name: 'newer-digests',
-    request: z.object({ needs: z.array(needSchema).max(NEEDS_PER_CALL_MAX) }),
-    response: z.object({ digests: z.array(z.string().max(64).nullable()).max(NEEDS_PER_CALL_MAX) }),
+    request: z.object({ needs: z.array(runRequirementSchema).max(REQUIREMENTS_PER_CALL_MAX) }),
+    response: z.object({ digests: z.array(z.string().max(64).nullable()).max(REQUIREMENTS_PER_CALL_MAX) }),
   }),
   /** Reports accounts' requirements to the coordinator. Accounts whose home is not the caller are ignored. */
   report: defineCall({
@@ -72,7 +72,7 @@ export const catalogCalls = {
   requested: defineCall({
     protocol,
     name: 'requested',
-    request: z.object({ account: entityId, needs: fingerprints(ACCOUNT_NEEDS_MAX) }),
+    request: z.object({ account: entityId, needs: fingerprints(ACCOUNT_REQUIREMENTS_MAX) }),
     response: z.object({ moves: z.boolean() }),
   }),
   /** Returns the accounts that should move because the caller lacks a requirement: `now`, or possibly `later`. */

@@ -1,11 +1,11 @@
 /**
  * `/galaxy/directory/1`: account lookups and updates that nodes send to the coordinator. The caller is authenticated by
- * the connection's PeerId, and only an account's home node may change it. See docs/protocol/directory.md.
+ * the connection's PeerId, and only an account's home node may change it. See docs/design/protocol/directory.md.
  */
 import { z } from 'zod';
-import { THING_KINDS } from '../account/things.js';
+import { CHANGED_OBJECT_KINDS } from '../account/changed-objects.js';
 import { defineCall } from '../wire/rpc.js';
-import { email, entityId, hex64, passwordHash, peerId, token, username } from './shapes.js';
+import { email, entityId, passwordHash, peerId, sha256HexSchema, signedTokenSchema, username } from './shapes.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './directory-errors.js';
 
@@ -13,12 +13,12 @@ import './directory-errors.js';
 const login = username;
 const protocol = 'directory';
 /** Maximum number of API key hashes in one `revocations` request. */
-export const REVOCATIONS_ASKED_MAX = 200;
+export const REVOCATION_CHECK_KEYS_MAX = 200;
 
 /** Maximum number of accounts in a `sharedWith` or `published` response. */
-export const OWNERS_MAX = 200;
+export const SHARING_OWNERS_LISTED_MAX = 200;
 
-export const directoryAccount = z.object({
+export const directoryAccountMessageSchema = z.object({
   account: entityId,
   email,
   username,
@@ -30,15 +30,15 @@ export const directoryAccount = z.object({
   /** PeerId of the node that registered the account, if recorded. */
   origin: peerId.optional(),
 });
-export type DirectoryAccountMessage = z.output<typeof directoryAccount>;
+export type DirectoryAccountMessage = z.output<typeof directoryAccountMessageSchema>;
 
-const found = z.object({ account: directoryAccount.nullable() });
+const found = z.object({ account: directoryAccountMessageSchema.nullable() });
 
 /**
  * A single-use token, valid for a minute, that the signing-in browser redeems at `<networkUrl>/network/signed-in`; see
  * http.md.
  */
-const handOff = token;
+const handOff = signedTokenSchema;
 
 export const LIBRARIES_PER_CALL = 200;
 export const ACCOUNTS_PER_CALL = 2000;
@@ -52,7 +52,7 @@ export const directoryCalls = {
     protocol,
     name: 'claim',
     request: z.object({ account: entityId, email, username, passwordHash: passwordHash.min(1) }),
-    response: z.object({ account: directoryAccount, lease: token, handOff }),
+    response: z.object({ account: directoryAccountMessageSchema, lease: signedTokenSchema, handOff }),
   }),
   /** Finds an account by e-mail address or public name. */
   find: defineCall({ protocol, name: 'find', request: z.object({ login }), response: found }),
@@ -60,7 +60,7 @@ export const directoryCalls = {
   byKeyHash: defineCall({
     protocol,
     name: 'byKeyHash',
-    request: z.object({ hash: hex64 }),
+    request: z.object({ hash: sha256HexSchema }),
     /** `revoked` is true if the key existed and was revoked. Older coordinators omit it. */
     response: found.extend({ revoked: z.boolean().optional() }),
   }),
@@ -72,7 +72,7 @@ export const directoryCalls = {
     protocol,
     name: 'signIn',
     request: z.object({ login, password: z.string().min(1).max(1024) }),
-    response: z.object({ account: directoryAccount, handOff }),
+    response: z.object({ account: directoryAccountMessageSchema, handOff }),
   }),
   /**
    * Issues a network sign-in token for a user who is already signed in at the calling home node.
@@ -93,7 +93,7 @@ export const directoryCalls = {
     name: 'putKey',
     request: z.object({
       account: entityId,
-      hash: hex64,
+      hash: sha256HexSchema,
       revoked: z.boolean(),
       /** Whether the home node is resending a key that was acknowledged in an earlier term. */
       isReminder: z.boolean().optional(),
@@ -119,7 +119,7 @@ export const directoryCalls = {
        */
       endSessions: z.boolean().optional(),
     }),
-    response: z.object({ account: directoryAccount, sessionsEnded: z.boolean().optional() }),
+    response: z.object({ account: directoryAccountMessageSchema, sessionsEnded: z.boolean().optional() }),
   }),
   /**
    * Returns the account's preferred node, after setting it to `node` if given.
@@ -145,10 +145,10 @@ export const directoryCalls = {
   revocations: defineCall({
     protocol,
     name: 'revocations',
-    request: z.object({ account: entityId, hashes: z.array(hex64).max(REVOCATIONS_ASKED_MAX) }),
+    request: z.object({ account: entityId, hashes: z.array(sha256HexSchema).max(REVOCATION_CHECK_KEYS_MAX) }),
     /** The revoked hashes among those requested, and the time before which sessions are invalid. */
     response: z.object({
-      revoked: z.array(hex64).max(REVOCATIONS_ASKED_MAX),
+      revoked: z.array(sha256HexSchema).max(REVOCATION_CHECK_KEYS_MAX),
       sessionsNotBefore: z.number().int().nonnegative(),
     }),
   }),
@@ -163,7 +163,7 @@ export const directoryCalls = {
           z.object({
             account: entityId,
             epoch: z.number().int().nonnegative(),
-            lease: token,
+            lease: signedTokenSchema,
             /** The node to which the account fails back. Absent if that is the caller. */
             preferred: peerId.optional(),
           }),
@@ -181,8 +181,14 @@ export const directoryCalls = {
   restore: defineCall({
     protocol,
     name: 'restore',
-    request: z.object({ account: entityId, email, username, passwordHash: passwordHash.min(1), lease: token }),
-    response: z.object({ account: directoryAccount }),
+    request: z.object({
+      account: entityId,
+      email,
+      username,
+      passwordHash: passwordHash.min(1),
+      lease: signedTokenSchema,
+    }),
+    response: z.object({ account: directoryAccountMessageSchema }),
   }),
   /** Tells a restored coordinator that an account has since moved from the caller to another home. */
   wentOn: defineCall({
@@ -217,14 +223,14 @@ export const directoryCalls = {
     protocol,
     name: 'sharedWith',
     request: z.object({ account: entityId }),
-    response: z.object({ owners: z.array(entityId).max(OWNERS_MAX) }),
+    response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
   }),
   /** Lists the accounts that have a library or a published item. */
   published: defineCall({
     protocol,
     name: 'published',
     request: z.object({}),
-    response: z.object({ owners: z.array(entityId).max(OWNERS_MAX) }),
+    response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
   }),
   /** The logs in the repository that hold parts of these libraries. */
   libraryLogs: defineCall({
@@ -252,7 +258,7 @@ export const directoryCalls = {
             name: z.string().max(200),
             /** Number of changed items, or of log entries if the node did not report items. */
             changes: z.number().int().positive(),
-            things: z.record(z.enum(THING_KINDS), z.number().int().nonnegative()).optional(),
+            things: z.record(z.enum(CHANGED_OBJECT_KINDS), z.number().int().nonnegative()).optional(),
           }),
         )
         .max(64),

@@ -1,8 +1,8 @@
-/** The calls of `/galaxy/deletion/1` that erase an account. Nodes call the coordinator; see docs/protocol/deletion.md. */
+/** The calls of `/galaxy/deletion/1` that erase an account. Nodes call the coordinator; see docs/design/protocol/deletion.md. */
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
 import { defineCall } from '../wire/rpc.js';
-import { entityId, peerId, time, token, words } from './shapes.js';
+import { entityId, peerId, shortTextSchema, signedTokenSchema, unixMillisSchema } from './shapes.js';
 
 export const erasureErrors = defineErrors('erasure', {
   'other-institution': {
@@ -40,28 +40,33 @@ const protocol = 'deletion';
 const count = z.number().int().nonnegative();
 const blob = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
 const blobs = z.array(blob).max(FILES_PAGE_MAX);
-const tombstones = z.array(token).max(TOMBSTONES_PAGE_MAX);
+const tombstones = z.array(signedTokenSchema).max(TOMBSTONES_PAGE_MAX);
 
 /** Backups and pre-upgrade copies of a data folder, which an erasure does not affect. */
-export const untouchedCopies = z.object({ lastBackupAt: time.nullable(), upgradeCopies: count });
-export type UntouchedCopies = z.output<typeof untouchedCopies>;
+export const unerasedBackupsSchema = z.object({ lastBackupAt: unixMillisSchema.nullable(), upgradeCopies: count });
+export type UnerasedBackups = z.output<typeof unerasedBackupsSchema>;
 
-export const confirmedStage = z.enum(['records-erased', 'erased']);
+export const confirmedErasureStageSchema = z.enum(['records-erased', 'erased']);
 
 /**
  * A node's erasure progress. `hadFiles` means that its log referenced files, which it may have sent to others before
  * the erasure.
  */
-const progress = z.object({ account: entityId, round: count, stage: confirmedStage, hadFiles: z.boolean() });
+const progress = z.object({
+  account: entityId,
+  round: count,
+  stage: confirmedErasureStageSchema,
+  hadFiles: z.boolean(),
+});
 
 const holderStatus = z.object({
   peerId,
-  name: words,
-  state: z.enum([...confirmedStage.options, 'pending', 'unreachable', 'older-version', 'left']),
+  name: shortTextSchema,
+  state: z.enum([...confirmedErasureStageSchema.options, 'pending', 'unreachable', 'older-version', 'left']),
   /** The holder's backups that the erasure does not affect. Null until the holder has reported. */
-  untouched: untouchedCopies.nullable(),
+  untouched: unerasedBackupsSchema.nullable(),
 });
-export type HolderStatus = z.output<typeof holderStatus>;
+export type HolderErasureStatus = z.output<typeof holderStatus>;
 
 export const erasureCalls = {
   /** Dry run: checks that the caller may erase the account, and counts its data in the repository. */
@@ -74,8 +79,8 @@ export const erasureCalls = {
   order: defineCall({
     protocol,
     name: 'erasure-order',
-    request: z.object({ order: token }),
-    response: z.object({ tombstone: token }),
+    request: z.object({ order: signedTokenSchema }),
+    response: z.object({ tombstone: signedTokenSchema }),
   }),
   /** Lists tombstones by account id. As in all erasure calls, an empty page ends the list. */
   list: defineCall({
@@ -108,7 +113,7 @@ export const erasureCalls = {
     request: z.object({
       accounts: z.array(progress).max(TOMBSTONES_PAGE_MAX),
       repositoryStore: z.string().max(64),
-      untouched: untouchedCopies,
+      untouched: unerasedBackupsSchema,
     }),
     response: z.object({}),
   }),

@@ -2,33 +2,33 @@
  * `/galaxy/handover/1`: the calls with which a node leaves. It announces the drain, has its accounts moved, stops
  * writing, sends its sorted inventory in pages, has it verified and requests the receipt. Verification can take hours,
  * so the coordinator runs it in the background and the node polls. All calls are idempotent. See
- * docs/protocol/handover.md.
+ * docs/design/protocol/handover.md.
  */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
-import { entityId, hex64, peerId, time, token, words } from './shapes.js';
+import { entityId, peerId, sha256HexSchema, shortTextSchema, signedTokenSchema, unixMillisSchema } from './shapes.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './handover-errors.js';
 
 const protocol = 'handover';
 
 /** Maximum length of a temporary absence. For longer, a node must be drained so that its data is copied elsewhere. */
-export const AWAY_MAX_MS = 24 * 3600 * 1000;
+export const NODE_ABSENCE_MS_MAX = 24 * 3600 * 1000;
 
 /** Time after `away` in which a node hands over its accounts itself. The coordinator keeps routing to it meanwhile. */
-export const AWAY_HAND_OVER_MS = 30_000;
+export const ABSENCE_HANDOVER_TIMEOUT_MS = 30_000;
 
 export const INVENTORY_PAGE_MAX = 5000;
 /** Maximum number of items in an inventory. A node with more cannot be drained. */
 export const INVENTORY_ITEMS_MAX = 1_000_000;
 export const INVENTORY_PAGES_MAX = 20_000;
 /** Maximum number of under-replicated items listed when a comparison has finished. */
-export const UNSAFE_TOLD_MAX = 1000;
+export const UNSAFE_ITEMS_LISTED_MAX = 1000;
 /** Maximum number of under-replicated items listed while a comparison is running. */
-export const UNSAFE_TOLD_MEANWHILE_MAX = 100;
+export const UNSAFE_ITEMS_INTERIM_LISTED_MAX = 100;
 export const INVENTORY_KINDS = ['account', 'blob'] as const;
 
-export const inventoryItem = z.object({
+export const inventoryItemSchema = z.object({
   /** The item's kind. Inventories list accounts before blobs, each ordered by id without duplicates. */
   kind: z.enum(INVENTORY_KINDS),
   id: z.string().regex(/^[0-9A-Za-z-]{1,128}$/),
@@ -39,16 +39,20 @@ export const inventoryItem = z.object({
   /** The institution that a local-only item must not leave. One copy at another of its nodes is required. */
   localTo: z.string().max(200).optional(),
 });
-export type InventoryItem = z.output<typeof inventoryItem>;
+export type InventoryItem = z.output<typeof inventoryItemSchema>;
 
-export const unsafeItem = z.object({ kind: z.enum(INVENTORY_KINDS), id: z.string().max(128), reason: words });
+export const underReplicatedItemSchema = z.object({
+  kind: z.enum(INVENTORY_KINDS),
+  id: z.string().max(128),
+  reason: shortTextSchema,
+});
 
 const amount = z.object({ objects: z.number().int().nonnegative(), bytes: z.number().int().nonnegative() });
 
 /** An account's new home node. */
 const newHome = z.object({
   home: peerId,
-  name: words,
+  name: shortTextSchema,
   epoch: z.number().int().nonnegative(),
   /** The new home's public URL, or null if browsers cannot reach it directly. */
   url: z.string().max(512).nullable(),
@@ -56,7 +60,7 @@ const newHome = z.object({
 });
 
 /** Maximum number of accounts in one failback query. */
-export const GOING_HOME_MAX = 200;
+export const FAILBACK_ACCOUNTS_PER_CALL_MAX = 200;
 
 export const handoverCalls = {
   /** Announces a drain. From then on the caller gets no new users and does not count as a holder. */
@@ -88,8 +92,8 @@ export const handoverCalls = {
   away: defineCall({
     protocol,
     name: 'away',
-    request: z.object({ forMs: z.number().int().positive().max(AWAY_MAX_MS) }),
-    response: z.object({ until: time }),
+    request: z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX) }),
+    response: z.object({ until: unixMillisSchema }),
   }),
   /**
    * Assigns a new home to an account that the caller has sealed and replicated.
@@ -105,8 +109,8 @@ export const handoverCalls = {
   mayGoHome: defineCall({
     protocol,
     name: 'mayGoHome',
-    request: z.object({ accounts: z.array(entityId).max(GOING_HOME_MAX) }),
-    response: z.object({ accounts: z.array(entityId).max(GOING_HOME_MAX) }),
+    request: z.object({ accounts: z.array(entityId).max(FAILBACK_ACCOUNTS_PER_CALL_MAX) }),
+    response: z.object({ accounts: z.array(entityId).max(FAILBACK_ACCOUNTS_PER_CALL_MAX) }),
   }),
   /**
    * Fails a sealed account back to its preferred node. No drain is required.
@@ -127,7 +131,7 @@ export const handoverCalls = {
     name: 'inventory',
     request: z.object({
       page: z.number().int().nonnegative(),
-      items: z.array(inventoryItem).max(INVENTORY_PAGE_MAX),
+      items: z.array(inventoryItemSchema).max(INVENTORY_PAGE_MAX),
       last: z.boolean(),
     }),
     response: z.object({ items: z.number().int().nonnegative() }),
@@ -142,7 +146,7 @@ export const handoverCalls = {
     name: 'compare',
     request: z.object({
       /** The Merkle root that the caller computed over what it sent. */
-      root: hex64,
+      root: sha256HexSchema,
       /** The comparison round. Increase it to recheck the items that lacked copies. */
       round: z.number().int().positive(),
     }),
@@ -151,7 +155,7 @@ export const handoverCalls = {
       checked: amount,
       total: amount,
       /** The under-replicated items found so far. */
-      missing: amount.extend({ first: z.array(unsafeItem).max(UNSAFE_TOLD_MAX) }),
+      missing: amount.extend({ first: z.array(underReplicatedItemSchema).max(UNSAFE_ITEMS_LISTED_MAX) }),
     }),
   }),
   /**
@@ -161,7 +165,7 @@ export const handoverCalls = {
   receipt: defineCall({
     protocol,
     name: 'receipt',
-    request: z.object({ root: hex64 }),
+    request: z.object({ root: sha256HexSchema }),
     response: z.object({ receipt: z.string().max(65_536) }),
   }),
   /** Cancels the drain, provided that no receipt has been issued. */
@@ -169,15 +173,15 @@ export const handoverCalls = {
 } as const;
 
 export const RECEIPT_KIND = 'receipt';
-export { token as receiptToken };
+export { signedTokenSchema as receiptToken };
 
-export type CompareAnswer = z.output<typeof handoverCalls.compare.response>;
+export type InventoryComparisonResponse = z.output<typeof handoverCalls.compare.response>;
 
 /**
  * Serialises an item as a leaf of the inventory's Merkle tree (protocol/blobs/inventory.ts). Lines sort like their
  * items, because no id character sorts before the space.
  */
-export function inventoryLine({ kind, id, bytes, vector }: InventoryItem): string {
+export function formatInventoryLine({ kind, id, bytes, vector }: InventoryItem): string {
   const segments = Object.entries(vector ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([segment, seq]) => ` ${segment}=${seq}`);

@@ -1,18 +1,26 @@
-/** `/galaxy/join/1`, served by the coordinator's lobby only. See docs/protocol/join.md. */
+/** `/galaxy/join/1`, served by the coordinator's lobby only. See docs/design/protocol/join.md. */
 import { z } from 'zod';
 import { networkSchema } from '../trust/credential.js';
 import { defineCall } from '../wire/rpc.js';
-import { multiaddrs, peerId, publicUrl, time, token, version, words } from './shapes.js';
+import {
+  multiaddrs,
+  peerId,
+  publicUrl,
+  shortTextSchema,
+  signedTokenSchema,
+  unixMillisSchema,
+  version,
+} from './shapes.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './join-errors.js';
 import './register-errors.js';
 
-export const reachability = z.object({
+export const reachabilityResultSchema = z.object({
   /** Whether the address responded. */
   ok: z.boolean(),
-  reason: words,
+  reason: shortTextSchema,
 });
-export type Reachability = z.output<typeof reachability>;
+export type Reachability = z.output<typeof reachabilityResultSchema>;
 
 export const joinRequest = z.object({
   network: networkSchema,
@@ -28,9 +36,9 @@ export const joinRequest = z.object({
 
 export const joinResponse = z.object({
   /** The signed credential of the caller's PeerId. */
-  credential: token,
+  credential: signedTokenSchema,
   nodeNumber: z.number().int().nonnegative(),
-  name: words,
+  name: shortTextSchema,
   /** PeerId of the coordinator. */
   coordinator: peerId,
   addresses: multiaddrs,
@@ -39,25 +47,25 @@ export const joinResponse = z.object({
   /** The shared 32-byte key, in hex, that encrypts API keys so that every node can display and route them. */
   networkKey: z.string().regex(/^[0-9a-f]{64}$/),
   /** As much of the member list as fits; the rest comes on `/galaxy/members/1`. */
-  members: z.array(token).max(1000),
+  members: z.array(signedTokenSchema).max(1000),
   /** Results of the coordinator's checks of the node's libp2p address and public URL. */
-  reachable: z.object({ libp2p: reachability, url: reachability }),
-  time,
+  reachable: z.object({ libp2p: reachabilityResultSchema, url: reachabilityResultSchema }),
+  time: unixMillisSchema,
 });
 
 export const joinCall = defineCall({ protocol: 'join', name: 'join', request: joinRequest, response: joinResponse });
 
 /** Asks the lobby whether the caller was revoked. Members drop a revoked node's connections without giving a reason. */
-export const standingCall = defineCall({
+export const revocationStatusCall = defineCall({
   protocol: 'join',
   name: 'standing',
   request: z.object({
     network: networkSchema,
     /** The caller's credential, in case the coordinator was restored from a backup that predates the join. */
-    credential: token.optional(),
+    credential: signedTokenSchema.optional(),
   }),
   /** The signed revocation of the caller's PeerId; null: there is none. */
-  response: z.object({ revocation: token.nullable() }),
+  response: z.object({ revocation: signedTokenSchema.nullable() }),
 });
 
 /** Token kind of the signed response to `<publicUrl>/galaxy-node/reachability?nonce=…`. */

@@ -1,36 +1,50 @@
 /**
  * `/galaxy/lending/1`, between nodes: a job's home node borrows a free job slot from another node. The outcome is
- * returned in the usual way (outcome.ts). All calls are idempotent. See docs/protocol/lending.md.
+ * returned in the usual way (outcome.ts). All calls are idempotent. See docs/design/protocol/lending.md.
  */
 
 import { z } from 'zod';
-import { content } from '../account/content.js';
+import { datasetContentSchema } from '../account/content.js';
 import { entrySchemas } from '../account/entries.js';
 import { jsonObject } from '../account/kind.js';
 import { collectionElement } from '../account/kinds/collection.js';
-import { referencesSchema, toolCodeSchema } from '../account/needs.js';
+import { referenceDataListSchema, toolCodeDigestSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
-import { entityId, token, words } from './shapes.js';
+import { entityId, shortTextSchema, signedTokenSchema } from './shapes.js';
 
 /** Maximum number of datasets, collections or files of a job sent to a lender. Larger jobs run on their home node. */
-export const LOAN_ITEMS_MAX = 1000;
+export const LENT_JOB_ITEMS_MAX = 1000;
 /** Maximum JSON size of the records of a job sent to a lender. */
-export const LOAN_BYTES_MAX = 512 * 1024;
+export const LENT_JOB_RECORD_BYTES_MAX = 512 * 1024;
 
 const datasetFields = entrySchemas['dataset.created'].pick({
-  ...{ id: true, history: true, hid: true, uuid: true, createdAt: true },
-  ...{ name: true, extension: true, genomeBuild: true, tags: true },
+  id: true,
+  history: true,
+  hid: true,
+  uuid: true,
+  createdAt: true,
+  name: true,
+  extension: true,
+  genomeBuild: true,
+  tags: true,
 } as const);
 const collectionFields = entrySchemas['collection.created'].pick({
-  ...{ id: true, history: true, hid: true, createdAt: true },
-  ...{ name: true, collectionType: true, tags: true, parent: true, sheet: true },
+  id: true,
+  history: true,
+  hid: true,
+  createdAt: true,
+  name: true,
+  collectionType: true,
+  tags: true,
+  parent: true,
+  sheet: true,
 } as const);
 
 /** A datatype extension. Restricted to safe characters, because templates insert it into commands unescaped. */
 const extension = z.string().regex(/^[\w.+-]{0,255}$/);
 
 /** The only account data that a lender receives. Inputs include their current content; outputs have none. */
-export const loanRecords = z.object({
+export const lentJobRecordsSchema = z.object({
   job: entrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),
@@ -41,22 +55,25 @@ export const loanRecords = z.object({
         metadata: jsonObject,
         /** The converter job that produced this dataset from an input. */
         conversion: entityId.optional(),
-        content: content.omit({ linked: true, deferred: true, origin: true }).extend({ extension }).optional(),
+        content: datasetContentSchema
+          .omit({ linked: true, deferred: true, origin: true })
+          .extend({ extension })
+          .optional(),
       }),
     )
-    .max(LOAN_ITEMS_MAX),
+    .max(LENT_JOB_ITEMS_MAX),
   collections: z
     .array(collectionFields.extend({ elements: z.array(collectionElement).max(10_000) }))
-    .max(LOAN_ITEMS_MAX),
+    .max(LENT_JOB_ITEMS_MAX),
 });
-export type LoanRecords = z.output<typeof loanRecords>;
+export type LentJobRecords = z.output<typeof lentJobRecordsSchema>;
 
 /**
  * A lender's rejection and its scope: `busy` (retry shortly), `tool` (all jobs of this tool), `job` (this job) or
  * `node` (all the caller's jobs).
  */
-const refusal = z.object({ of: z.enum(['busy', 'tool', 'job', 'node']), reason: words });
-export type Refusal = z.output<typeof refusal>;
+const refusal = z.object({ of: z.enum(['busy', 'tool', 'job', 'node']), reason: shortTextSchema });
+export type LendingRejection = z.output<typeof refusal>;
 
 /** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
 const toolDigest = z.string().max(64).optional();
@@ -65,17 +82,22 @@ const slotRequest = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
   toolDigest,
-  toolCode: toolCodeSchema.optional(),
-  references: referencesSchema.optional(),
-  files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LOAN_ITEMS_MAX),
+  toolCode: toolCodeDigestSchema.optional(),
+  references: referenceDataListSchema.optional(),
+  files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LENT_JOB_ITEMS_MAX),
 });
-export type SlotQuestion = z.output<typeof slotRequest>;
+export type LendingSlotRequest = z.output<typeof slotRequest>;
 
 const slotResponse = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative(), toolDigest })]);
-export type SlotAnswer = z.output<typeof slotResponse>;
+export type LendingSlotResponse = z.output<typeof slotResponse>;
 
 /** Asks a peer, without commitment, whether it would accept such a job now and how many input bytes it lacks. */
-export const slotCall = defineCall({ protocol: 'lending', name: 'slot', request: slotRequest, response: slotResponse });
+export const queryLendingSlotCall = defineCall({
+  protocol: 'lending',
+  name: 'slot',
+  request: slotRequest,
+  response: slotResponse,
+});
 
 const attemptRef = z.object({ account: entityId, job: entityId, attempt: z.number().int().positive() });
 export type LentAttempt = z.output<typeof attemptRef>;
@@ -83,19 +105,19 @@ export type LentAttempt = z.output<typeof attemptRef>;
 const offer = z.object({
   account: entityId,
   /** The lease that proves that the caller is the account's home, and in which epoch. */
-  lease: token,
+  lease: signedTokenSchema,
   attempt: z.number().int().positive(),
-  records: loanRecords,
+  records: lentJobRecordsSchema,
   /**
    * Set if the home lacks the job's requirements, and so could not check that these records render the same command.
    */
   isUnchecked: z.boolean().optional(),
   toolDigest,
 });
-export type Offer = z.output<typeof offer>;
+export type LendingJobOffer = z.output<typeof offer>;
 
 /** Asks a peer to run a job. Unless it rejects the job, the peer has fsynced it before responding. */
-export const offerCall = defineCall({
+export const offerJobCall = defineCall({
   protocol: 'lending',
   name: 'offer',
   request: offer,
@@ -103,7 +125,7 @@ export const offerCall = defineCall({
 });
 
 /** Tells the lender to cancel a job attempt. */
-export const recallCall = defineCall({
+export const recallLentJobCall = defineCall({
   protocol: 'lending',
   name: 'recall',
   request: attemptRef,
@@ -111,7 +133,7 @@ export const recallCall = defineCall({
 });
 
 /** Sent by the lender to ask the home node whether this attempt's outcome is still wanted. */
-export const renewCall = defineCall({
+export const renewLentJobCall = defineCall({
   protocol: 'lending',
   name: 'renew',
   request: attemptRef,

@@ -1,13 +1,13 @@
 /**
- * `/galaxy/members/1`: synchronises the member lists of two peers. See docs/protocol/register.md, "The member list".
+ * `/galaxy/members/1`: synchronises the member lists of two peers. See docs/design/protocol/register.md, "The member list".
  */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
-import { hex64, peerId, token } from './shapes.js';
+import { peerId, sha256HexSchema, signedTokenSchema } from './shapes.js';
 
-export const memberVersion = z.object({
+export const memberListVersionSchema = z.object({
   /** SHA-256 over all items, hex: equal lists have equal digests. */
-  digest: hex64,
+  digest: sha256HexSchema,
   members: z.number().int().nonnegative(),
   revocation: z.number().int().nonnegative(),
 });
@@ -19,15 +19,15 @@ export const membersCall = defineCall({
   protocol: 'members',
   name: 'members',
   request: z.object({
-    version: memberVersion,
+    version: memberListVersionSchema,
     /** Paging cursor: the `next` value of the previous response. */
-    after: token.optional(),
+    after: signedTokenSchema.optional(),
   }),
   response: z.object({
-    version: memberVersion,
+    version: memberListVersionSchema,
     /** Credentials and revocations, each to be checked by its own signature. Empty when the versions agree. */
-    tokens: z.array(token).max(10_000),
-    next: token.optional(),
+    tokens: z.array(signedTokenSchema).max(10_000),
+    next: signedTokenSchema.optional(),
   }),
 });
 
@@ -35,7 +35,7 @@ export const membersCall = defineCall({
  * Asks a node whether it can reach another member. The node sends a fresh probe, because a cut connection can look
  * open.
  */
-export const reachCall = defineCall({
+export const indirectProbeCall = defineCall({
   protocol: 'members',
   name: 'reach',
   request: z.object({ peer: peerId }),

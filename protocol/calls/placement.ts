@@ -1,9 +1,9 @@
-/** `/galaxy/placement/1`: placement rules, and erasing the outside copies of local-only accounts. See docs/protocol/placement.md. */
+/** `/galaxy/placement/1`: placement rules, and erasing the outside copies of local-only accounts. See docs/design/protocol/placement.md. */
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
 import { TOKEN_CHARS_MAX } from '../trust/signed.js';
 import { defineCall } from '../wire/rpc.js';
-import { entityId, hex64, peerId } from './shapes.js';
+import { entityId, peerId, sha256HexSchema } from './shapes.js';
 
 export const placementErrors = defineErrors('placement', {
   forbidden: {
@@ -60,7 +60,7 @@ export const placementCalls = {
     protocol,
     name: 'rules',
     request: z.object({ tokens: z.array(z.string().max(TOKEN_CHARS_MAX)).max(RULES_PAGE_MAX) }),
-    response: z.object({ digest: hex64 }),
+    response: z.object({ digest: sha256HexSchema }),
   }),
   /** Lists the accounts that reference each blob. Only the repository serves this call. */
   owners: defineCall({

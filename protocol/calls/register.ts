@@ -1,19 +1,29 @@
 /**
  * This folder defines the requests, responses and errors that peers exchange, one file per protocol.
- * This file defines `/galaxy/register/1`, each node's long-lived stream to the coordinator. The node sends `hello` and
- * then a heartbeat (`digest`) every second; the coordinator welcomes or rejects it and then pushes updates. No update
+ * This file defines `/galaxy/register/1`, each node's long-lived stream to the coordinator. The node sends `registerHelloSchema` and
+ * then a heartbeat (`registerHeartbeatSchema`) every second; the coordinator welcomes or rejects it and then pushes updates. No update
  * is available only here: after a lost stream the node fetches the members (`/galaxy/members/1`) and its leases
- * (`/galaxy/directory/1`) again. See docs/protocol/register.md.
+ * (`/galaxy/directory/1`) again. See docs/design/protocol/register.md.
  */
 import { z } from 'zod';
-import { THING_KINDS } from '../account/things.js';
+import { CHANGED_OBJECT_KINDS } from '../account/changed-objects.js';
 import { defineChannel } from '../wire/channel.js';
-import { reachability } from './join.js';
-import { memberVersion } from './members.js';
-import { entityId, multiaddrs, nonce, peerId, publicUrl, time, token, version, words } from './shapes.js';
+import { reachabilityResultSchema } from './join.js';
+import { memberListVersionSchema } from './members.js';
+import {
+  entityId,
+  multiaddrs,
+  nonce,
+  peerId,
+  publicUrl,
+  shortTextSchema,
+  signedTokenSchema,
+  unixMillisSchema,
+  version,
+} from './shapes.js';
 // Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './register-errors.js';
-import { rosterToken } from '../trust/roster.js';
+import { coordinatorListTokenSchema } from '../trust/coordinator-list.js';
 
 const storeId = z.string().regex(/^[0-9a-f]{32}$/);
 const mark = z.number().int().nonnegative();
@@ -21,9 +31,9 @@ const mark = z.number().int().nonnegative();
  * Maximum number of earlier process starts listed in a hello: the newest, the last one welcomed, and any that the
  * coordinator requested.
  */
-export const HELLO_STARTS_MAX = 20;
+export const HELLO_BOOT_HISTORY_MAX = 20;
 
-export const peerLoad = z.object({
+export const peerLoadSchema = z.object({
   state: z.enum(['joining', 'serving', 'draining', 'drained']),
   slots: z.number().int().nonnegative(),
   queued: z.number().int().nonnegative(),
@@ -37,7 +47,7 @@ export const peerLoad = z.object({
   sequence: z.number().int().nonnegative(),
 });
 
-export const hello = z.object({
+export const registerHelloSchema = z.object({
   kind: z.literal('hello'),
   /** The node's boot counter, which it fsyncs before sending. */
   boot: z.number().int().positive(),
@@ -48,15 +58,15 @@ export const hello = z.object({
    * Earlier starts of this data folder with their write progress; see protocol/runtime/store/lineage.ts. Older versions
    * omit it.
    */
-  starts: z.array(z.object({ nonce, mark })).max(HELLO_STARTS_MAX).optional(),
+  starts: z.array(z.object({ nonce, mark })).max(HELLO_BOOT_HISTORY_MAX).optional(),
   /** The write progress mark of the current start. */
   mark: mark.optional(),
   /** The coordinator's last signed progress record, which lets it detect a restore; see protocol/trust/witness.ts. */
-  witness: token.optional(),
+  witness: signedTokenSchema.optional(),
   /** The newest signed coordinator list that the node has. */
-  roster: rosterToken.optional(),
+  roster: coordinatorListTokenSchema.optional(),
   /** The node's clock. */
-  time,
+  time: unixMillisSchema,
   version,
   /** The oldest peer version that the node supports; see protocol/wire/versions.ts. */
   oldest: version.optional(),
@@ -66,19 +76,19 @@ export const hello = z.object({
   capacityBytes: z.number().int().nonnegative(),
   /** Whether the node accepts log segments written by temporary homes. Older versions reject them. */
   readsGuests: z.boolean().optional(),
-  credential: token,
-  members: memberVersion,
+  credential: signedTokenSchema,
+  members: memberListVersionSchema,
 });
-export type HelloMessage = z.output<typeof hello>;
+export type HelloMessage = z.output<typeof registerHelloSchema>;
 
-export const HEADS_PER_DIGEST_MAX = 500;
+export const LOG_HEADS_PER_HEARTBEAT_MAX = 500;
 
 /** Maximum number of changed items reported for one account in a heartbeat. */
-export const HEAD_THINGS_MAX = 100;
-export const DIGEST_THINGS_MAX = 5000;
+export const CHANGED_ITEMS_PER_HEAD_MAX = 100;
+export const HEARTBEAT_CHANGED_ITEMS_MAX = 5000;
 
 /** The last entry that the sender wrote for an account. */
-export const accountHead = z.object({
+export const accountLogHeadSchema = z.object({
   account: entityId,
   epoch: z.number().int().nonnegative(),
   writer: z.string().regex(/^[0-9a-f]{16}$/),
@@ -88,13 +98,13 @@ export const accountHead = z.object({
    * listed if there are too many.
    */
   things: z
-    .array(z.object({ kind: z.enum(THING_KINDS), id: entityId, seq: z.number().int().positive() }))
-    .max(HEAD_THINGS_MAX)
+    .array(z.object({ kind: z.enum(CHANGED_OBJECT_KINDS), id: entityId, seq: z.number().int().positive() }))
+    .max(CHANGED_ITEMS_PER_HEAD_MAX)
     .optional(),
 });
-export type AccountHead = z.output<typeof accountHead>;
+export type AccountHead = z.output<typeof accountLogHeadSchema>;
 
-export const digest = peerLoad.extend({
+export const registerHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: publicUrl.nullable(),
   /** Peers that follow this node's journal. */
@@ -102,40 +112,44 @@ export const digest = peerLoad.extend({
   /**
    * The latest log position of each account changed since the previous heartbeat, which reveals unreplicated entries.
    */
-  heads: z.array(accountHead).max(HEADS_PER_DIGEST_MAX),
+  heads: z.array(accountLogHeadSchema).max(LOG_HEADS_PER_HEARTBEAT_MAX),
   mark: mark.optional(),
   /**
    * States that this repository store has all entries up to `until` that this node wrote or that belong to its
    * accounts, and that the node relies on no copy of a blob that its accounts did not need then. Absent at first, and
    * in older versions.
    */
-  written: z.object({ until: time, storeId }).optional(),
+  written: z.object({ until: unixMillisSchema, storeId }).optional(),
 });
 
 /** Reports that a command has finished. `code` is the error code if it failed. */
-export const commandDone = z.object({
+export const commandResultSchema = z.object({
   kind: z.literal('done'),
   command: z.number().int().positive(),
   code: z.string().max(128).optional(),
 });
 
 /** Messages from a node to the coordinator. */
-export const registerUp = z.discriminatedUnion('kind', [hello, digest, commandDone]);
-export type RegisterUp = z.output<typeof registerUp>;
+export const nodeToCoordinatorSchema = z.discriminatedUnion('kind', [
+  registerHelloSchema,
+  registerHeartbeatSchema,
+  commandResultSchema,
+]);
+export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
 
 /**
- * The coordinator's erasure state: `digest` hashes its tombstones, and `progress` changes with each confirmation. Older
+ * The coordinator's erasure state: `registerHeartbeatSchema` hashes its tombstones, and `progress` changes with each confirmation. Older
  * versions omit it.
  */
 const erasureState = z.object({ digest: z.string().max(64), progress: mark });
-export type ErasureNews = z.output<typeof erasureState>;
+export type ErasureSyncState = z.output<typeof erasureState>;
 
-export const welcome = z.object({
+export const registerWelcomeSchema = z.object({
   kind: z.literal('welcome'),
   /** The coordinator's version. Version 0.1.0 omits it. */
   version: version.optional(),
   /** A renewed credential, when it was due. */
-  credential: token.optional(),
+  credential: signedTokenSchema.optional(),
   /** Interval at which the node should send heartbeats. */
   digestIntervalMs: z.number().int().positive(),
   networkUrl: z.string().max(512),
@@ -148,22 +162,22 @@ export const welcome = z.object({
    */
   term: z.number().int().positive().optional(),
   /** The coordinator's signed progress record, which the node stores and presents in its next hello. */
-  witness: token.optional(),
-  roster: rosterToken.optional(),
+  witness: signedTokenSchema.optional(),
+  roster: coordinatorListTokenSchema.optional(),
   erasures: erasureState.optional(),
-  time,
-  members: memberVersion,
+  time: unixMillisSchema,
+  members: memberListVersionSchema,
 });
 
-export const refused = z.object({
+export const registerRejectionSchema = z.object({
   kind: z.literal('refused'),
   code: z.string().max(128),
-  data: z.record(z.string().max(64), z.union([words, z.number(), z.boolean()])),
-  message: words,
+  data: z.record(z.string().max(64), z.union([shortTextSchema, z.number(), z.boolean()])),
+  message: shortTextSchema,
 });
 
 /** The status of another member, sent when it changes. */
-export const peerStatus = z.object({
+export const peerStatusSchema = z.object({
   peerId,
   state: z.enum(['joined', 'joining', 'serving', 'draining', 'drained', 'revoked']),
   /** The boot number of the peer's last registration, if any. A change means that its previous process has ended. */
@@ -173,7 +187,7 @@ export const peerStatus = z.object({
   /** Whether the peer is currently responding. */
   routable: z.boolean(),
   /** Announced end of the peer's temporary absence. */
-  awayUntil: time.optional(),
+  awayUntil: unixMillisSchema.optional(),
   addresses: multiaddrs,
   publicUrl: z.string().max(512).nullable(),
   /** Whether the peer accepts log segments written by temporary homes. */
@@ -186,9 +200,9 @@ export const peerStatus = z.object({
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
 });
-export type PeerStatus = z.output<typeof peerStatus>;
+export type PeerStatus = z.output<typeof peerStatusSchema>;
 
-export const command = z.object({
+export const coordinatorCommandSchema = z.object({
   kind: z.literal('command'),
   id: z.number().int().positive(),
   do: z.discriminatedUnion('what', [
@@ -203,32 +217,40 @@ export const command = z.object({
       account: entityId,
       /** The former home; this node itself when only the lease is new. */
       from: peerId,
-      lease: token,
+      lease: signedTokenSchema,
       /** The node to which the account fails back. Absent if that is the recipient. */
       preferred: peerId.optional(),
     }),
   ]),
 });
-export type Command = z.output<typeof command>['do'];
+export type CoordinatorAccountCommand = z.output<typeof coordinatorCommandSchema>['do'];
 
 /** Messages from the coordinator to a node. */
-export const registerDown = z.discriminatedUnion('kind', [
-  welcome,
-  refused,
-  z.object({ kind: z.literal('members'), version: memberVersion, tokens: z.array(token).max(1000) }),
-  z.object({ kind: z.literal('peers'), peers: z.array(peerStatus).max(1000) }),
+export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
+  registerWelcomeSchema,
+  registerRejectionSchema,
+  z.object({
+    kind: z.literal('members'),
+    version: memberListVersionSchema,
+    tokens: z.array(signedTokenSchema).max(1000),
+  }),
+  z.object({ kind: z.literal('peers'), peers: z.array(peerStatusSchema).max(1000) }),
   /** The result of the latest check of the node's public URL. */
-  z.object({ kind: z.literal('reachable'), url: reachability }),
+  z.object({ kind: z.literal('reachable'), url: reachabilityResultSchema }),
   /** The coordinator's heartbeat, sent every second. */
   z.object({
     kind: z.literal('beat'),
-    time,
-    witness: token.optional(),
-    roster: rosterToken.optional(),
+    time: unixMillisSchema,
+    witness: signedTokenSchema.optional(),
+    roster: coordinatorListTokenSchema.optional(),
     erasures: erasureState.optional(),
   }),
-  command,
+  coordinatorCommandSchema,
 ]);
-export type RegisterDown = z.output<typeof registerDown>;
+export type CoordinatorToNodeMessage = z.output<typeof coordinatorToNodeSchema>;
 
-export const registerChannel = defineChannel({ protocol: 'register', up: registerUp, down: registerDown });
+export const registerChannel = defineChannel({
+  protocol: 'register',
+  up: nodeToCoordinatorSchema,
+  down: coordinatorToNodeSchema,
+});

@@ -9,12 +9,12 @@ export { entityId };
 export const ADDRESSES_MAX = 32;
 export const multiaddrs = z.array(z.string().min(1).max(512)).max(ADDRESSES_MAX);
 /** A signed token (JWS in compact form). */
-export const token = z.string().min(1).max(8192);
+export const signedTokenSchema = z.string().min(1).max(8192);
 /** Short human-readable text, such as a name or reason. */
-export const words = z.string().max(500);
+export const shortTextSchema = z.string().max(500);
 /** Milliseconds since 1970. */
-export const time = z.number().int().nonnegative();
-export const hex64 = z.string().regex(/^[0-9a-f]{64}$/);
+export const unixMillisSchema = z.number().int().nonnegative();
+export const sha256HexSchema = z.string().regex(/^[0-9a-f]{64}$/);
 export const nonce = z.string().regex(/^[0-9a-f]{16,128}$/);
 /** An HTTP or HTTPS URL without credentials, query or fragment. */
 export const publicUrl = z

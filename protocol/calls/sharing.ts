@@ -1,10 +1,10 @@
 /**
  * `/galaxy/sharing/1`: calls for reading shared items while the owner's home or the coordinator is down. See
- * docs/protocol/sharing.md.
+ * docs/design/protocol/sharing.md.
  */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
-import { OWNERS_MAX } from './directory.js';
+import { SHARING_OWNERS_LISTED_MAX } from './directory.js';
 import { entityId } from './shapes.js';
 
 const protocol = 'sharing';
@@ -14,7 +14,7 @@ const ownerQuery = z.discriminatedUnion('of', [
   z.object({ of: z.literal('shared'), with: entityId }),
   z.object({ of: z.literal('published') }),
 ]);
-export type OwnerQuestion = z.output<typeof ownerQuery>;
+export type SharedItemOwnerQuery = z.output<typeof ownerQuery>;
 
 const logExtent = z.object({
   /** The last seq of each segment, as the repository has it or the home has announced it. */
@@ -30,7 +30,7 @@ export const sharingCalls = {
     protocol,
     name: 'owners',
     request: ownerQuery,
-    response: z.object({ owners: z.array(entityId).max(OWNERS_MAX) }),
+    response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
   }),
   /** Asks the coordinator which entries an up-to-date copy of the account log must contain. */
   extent: defineCall({ protocol, name: 'extent', request: z.object({ account: entityId }), response: logExtent }),

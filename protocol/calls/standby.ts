@@ -1,8 +1,8 @@
-/** `/galaxy/standby/1`: the calls of members and of the coordinator's two machines. See docs/protocol/standby.md. */
+/** `/galaxy/standby/1`: the calls of members and of the coordinator's two machines. See docs/design/protocol/standby.md. */
 
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
-import { rosterToken } from '../trust/roster.js';
+import { coordinatorListTokenSchema } from '../trust/coordinator-list.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, multiaddrs } from './shapes.js';
 
@@ -82,17 +82,17 @@ const page = <T extends z.ZodType>(item: T) => z.array(item).max(STANDBY_PAGE_IT
 /** A row of the coordinator's store. A null value deletes it. */
 const row = z.object({ ns: name, key: z.string().max(1024), value: z.string().nullable() });
 export type DirectoryRow = z.output<typeof row>;
-export const directoryRows = page(row);
+export const directoryRowsSchema = page(row);
 
 const deposit = z.object({ number: count, sealed: z.string().max(STANDBY_PAGE_CHARS) });
-export type Deposit = z.output<typeof deposit>;
+export type EncryptedDirectoryChange = z.output<typeof deposit>;
 
 /** Exchanges coordinator lists with a member or the active coordinator. Both sides keep the newer one. */
-export const rosterCall = defineCall({
+export const exchangeCoordinatorListCall = defineCall({
   protocol,
   name: 'roster',
-  request: z.object({ roster: rosterToken.optional() }),
-  response: z.object({ roster: rosterToken.optional() }),
+  request: z.object({ roster: coordinatorListTokenSchema.optional() }),
+  response: z.object({ roster: coordinatorListTokenSchema.optional() }),
 });
 
 /**
@@ -100,18 +100,23 @@ export const rosterCall = defineCall({
  * coordinator list first.
  * @throws `standby/superseded`
  */
-export const depositCalls = {
-  put: defineCall({ protocol, name: 'deposit', request: deposit.extend({ roster: rosterToken }), response: empty }),
+export const directoryChangeEscrowCalls = {
+  put: defineCall({
+    protocol,
+    name: 'deposit',
+    request: deposit.extend({ roster: coordinatorListTokenSchema }),
+    response: empty,
+  }),
   collect: defineCall({
     protocol,
     name: 'collect',
-    request: z.object({ roster: rosterToken, after: count }),
+    request: z.object({ roster: coordinatorListTokenSchema, after: count }),
     response: z.object({ deposits: page(deposit) }),
   }),
   release: defineCall({
     protocol,
     name: 'release',
-    request: z.object({ roster: rosterToken, through: count }),
+    request: z.object({ roster: coordinatorListTokenSchema, through: count }),
     response: empty,
   }),
 } as const;
@@ -140,7 +145,7 @@ export type FeedLag = z.output<typeof lag>;
  * Calls with which the standby replicates from the active coordinator.
  * @throws `standby/not-enrolled`
  */
-export const followCalls = {
+export const standbyReplicationCalls = {
   attach: defineCall({
     protocol,
     name: 'attach',
@@ -151,14 +156,18 @@ export const followCalls = {
     protocol,
     name: 'rows',
     request: z.object({ ns: name, after: row.shape.key }),
-    response: z.object({ rows: directoryRows }),
+    response: z.object({ rows: directoryRowsSchema }),
   }),
-  merge: defineCall({ protocol, name: 'merge', request: z.object({ rows: directoryRows }), response: empty }),
+  merge: defineCall({ protocol, name: 'merge', request: z.object({ rows: directoryRowsSchema }), response: empty }),
   directory: defineCall({
     protocol,
     name: 'directory-changes',
     request: poll,
-    response: changes(row).extend({ roster: rosterToken, hasAuthority: z.boolean(), repositoryLag: lag }),
+    response: changes(row).extend({
+      roster: coordinatorListTokenSchema,
+      hasAuthority: z.boolean(),
+      repositoryLag: lag,
+    }),
   }),
   repository: defineCall({ protocol, name: 'repository-changes', request: poll, response: changes(repositoryChange) }),
   logs: defineCall({
@@ -176,7 +185,7 @@ export const followCalls = {
 } as const;
 
 /** Splits items into pages that fit a message. */
-export async function* inStandbyPages<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T[]> {
+export async function* splitIntoStandbyPages<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T[]> {
   const pageItems: T[] = [];
   let chars = 0;
   for await (const item of items) {
@@ -189,6 +198,6 @@ export async function* inStandbyPages<T>(items: AsyncIterable<T> | Iterable<T>):
 }
 
 export async function firstStandbyPage<T>(items: AsyncIterable<T> | Iterable<T>): Promise<T[]> {
-  for await (const first of inStandbyPages(items)) return first;
+  for await (const first of splitIntoStandbyPages(items)) return first;
   return [];
 }

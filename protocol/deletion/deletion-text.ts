@@ -1,11 +1,11 @@
 /** Formats the status lines about unreferenced blobs, for nodes and the repository. */
-import { counted, inBytes } from '../runtime/text/amounts.js';
+import { formatBytes, pluralise } from '../runtime/text/amounts.js';
 import type { DeletionStatus } from './deletion.js';
 
 const NAMED_MAX = 10;
 
 /** Formats the deletion status. Returns no lines if nothing is pending and there is no error. */
-export function deletionText({ waiting, heldUp, problem }: DeletionStatus): string[] {
+export function formatDeletionStatus({ waiting, heldUp, problem }: DeletionStatus): string[] {
   const lines: string[] = [];
   if (waiting.objects > 0) {
     lines.push(
@@ -21,5 +21,5 @@ export function deletionText({ waiting, heldUp, problem }: DeletionStatus): stri
 }
 
 function formatAmount({ objects, bytes }: { objects: number; bytes: number }): string {
-  return `${counted(objects, 'file')}, ${inBytes(bytes)}`;
+  return `${pluralise(objects, 'file')}, ${formatBytes(bytes)}`;
 }

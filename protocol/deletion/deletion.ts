@@ -6,14 +6,14 @@
  * import, a superseded run), and offline holders would need to be notified again. A pass costs one index lookup per
  * blob.
  */
-import type { BlobStore, KeptBlob } from '../blobs/blob.js';
-import { JUDGED_MAX } from '../calls/deletion.js';
-import { type Clock, nextTurn, sleep } from '../runtime/clock.js';
+import type { BlobStore, RetainedBlob } from '../blobs/blob.js';
+import { DELETION_CHECK_BLOBS_MAX } from '../calls/deletion.js';
+import { type Clock, sleep, yieldToEventLoop } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
-import { Background, type Part } from '../runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { pauseAfter } from '../runtime/waiting/backoff.js';
-import type { Verdict } from './verdict.js';
+import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
+import type { BlobDeletionDecision } from './decision.js';
 
 const FIRST_MS = 60_000;
 const INTERVAL_MS_MIN = 10 * 60_000;
@@ -23,54 +23,54 @@ const RETRY_BASE_MS = 2 * 60_000;
 /** Maximum number of nodes that are listed as blocking deletions. */
 const BLOCKING_NODES_MAX = 1000;
 
-export interface Judges {
+export interface BlobDeletionPolicy {
   /** Returns a deletion decision for each blob, in order. If it rejects, the pass is retried later. */
-  judge(blobs: readonly KeptBlob[], signal: AbortSignal): Promise<Verdict[]>;
+  judge(blobs: readonly RetainedBlob[], signal: AbortSignal): Promise<BlobDeletionDecision[]>;
   /** Rechecks, under the deletion lock, whether the blob can still be deleted. */
-  mayGo(blob: KeptBlob): Promise<boolean>;
+  mayGo(blob: RetainedBlob): Promise<boolean>;
   /** Called before each deletion pass. */
   prepare?(signal: AbortSignal): Promise<void>;
 }
 
-export interface Amount {
+export interface ObjectAndByteCount {
   objects: number;
   bytes: number;
 }
 
 export interface DeletionStatus {
   /** Unreferenced blobs that were still stored at the last pass. */
-  waiting: Amount;
+  waiting: ObjectAndByteCount;
   /** Blobs past their grace period whose deletion waits for reports from the nodes in `by`, largest share first. */
-  heldUp: Amount & { by: ({ name: string } & Amount)[] };
+  heldUp: ObjectAndByteCount & { by: ({ name: string } & ObjectAndByteCount)[] };
   /** Blobs deleted since startup. */
-  deleted: Amount;
+  deleted: ObjectAndByteCount;
   /** When the last pass finished, in Unix milliseconds. Null if none has since startup. */
   lookedAt: number | null;
   /** Why the last pass failed, or null if it succeeded. */
   problem: string | null;
 }
 
-export interface DeletionDeps {
+export interface BlobGarbageCollectorDeps {
   blobs: Pick<BlobStore, 'list' | 'remove'>;
-  judges: Judges;
+  judges: BlobDeletionPolicy;
   clock: Clock;
   log: Logger;
   /** Whether deletion is suspended, as it is while a draining node's inventory is verified. */
   isPaused?: () => boolean;
 }
 
-export class Deletion implements Part {
-  private readonly background: Background;
+export class BlobGarbageCollector implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private found: Pick<DeletionStatus, 'waiting' | 'heldUp'> = createEmptyCounts();
-  private readonly deleted: Amount = { objects: 0, bytes: 0 };
+  private readonly deleted: ObjectAndByteCount = { objects: 0, bytes: 0 };
   private lookedAt: number | null = null;
   private problem: string | null = null;
 
   constructor(
-    private readonly deps: DeletionDeps,
+    private readonly deps: BlobGarbageCollectorDeps,
     private readonly options: { graceMs: number },
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   async start(): Promise<void> {
@@ -82,7 +82,7 @@ export class Deletion implements Part {
         const isDone = (await this.look(signal)) && this.found.heldUp.objects === 0;
         // Retry soon, since nodes that have just started will report shortly, but back off for nodes that stay offline.
         retries = isDone ? 0 : retries + 1;
-        waitMs = isDone ? intervalMs : pauseAfter(retries, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
+        waitMs = isDone ? intervalMs : getExponentialDelayMs(retries, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
       }
     });
   }
@@ -100,7 +100,7 @@ export class Deletion implements Part {
     const { blobs, judges, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
     const found = createEmptyCounts();
-    const by = new Map<string, Amount>();
+    const by = new Map<string, ObjectAndByteCount>();
     const before = { ...this.deleted };
     try {
       await judges.prepare?.(signal);
@@ -119,7 +119,7 @@ export class Deletion implements Part {
             for (const name of decision.of) add(getCounter(by, name), blob.size);
           }
         }
-        await nextTurn();
+        await yieldToEventLoop();
       }
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
       this.found = found;
@@ -137,7 +137,7 @@ export class Deletion implements Part {
     }
   }
 
-  private async isStillDeletable(evaluated: KeptBlob, now: KeptBlob): Promise<boolean> {
+  private async isStillDeletable(evaluated: RetainedBlob, now: RetainedBlob): Promise<boolean> {
     return now.keptAt === evaluated.keptAt && (await this.deps.judges.mayGo(now)) && !this.deps.isPaused?.();
   }
 }
@@ -146,23 +146,23 @@ function createEmptyCounts(): Pick<DeletionStatus, 'waiting' | 'heldUp'> {
   return { waiting: { objects: 0, bytes: 0 }, heldUp: { objects: 0, bytes: 0, by: [] } };
 }
 
-function add(amount: Amount, bytes: number): void {
+function add(amount: ObjectAndByteCount, bytes: number): void {
   amount.objects += 1;
   amount.bytes += bytes;
 }
 
 /** Returns the counter for a blocking node. New nodes are not recorded once the limit is reached. */
-function getCounter(by: Map<string, Amount>, name: string): Amount {
+function getCounter(by: Map<string, ObjectAndByteCount>, name: string): ObjectAndByteCount {
   const known = by.get(name) ?? { objects: 0, bytes: 0 };
   if (by.size < BLOCKING_NODES_MAX) by.set(name, known);
   return known;
 }
 
-async function* inBatches(blobs: AsyncIterable<KeptBlob>): AsyncGenerator<KeptBlob[], void, undefined> {
-  let part: KeptBlob[] = [];
+async function* inBatches(blobs: AsyncIterable<RetainedBlob>): AsyncGenerator<RetainedBlob[], void, undefined> {
+  let part: RetainedBlob[] = [];
   for await (const blob of blobs) {
     part.push(blob);
-    if (part.length < JUDGED_MAX) continue;
+    if (part.length < DELETION_CHECK_BLOBS_MAX) continue;
     yield part;
     part = [];
   }

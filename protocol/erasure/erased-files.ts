@@ -4,7 +4,7 @@
  */
 import { FILES_PAGE_MAX } from '../calls/erasure.js';
 import type { AccountLog } from '../log/account-log.js';
-import { below } from '../log/namespaces.js';
+import { keyRangeUnder } from '../log/namespaces.js';
 import { deleteRows } from '../runtime/store/delete-rows.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
 
@@ -42,11 +42,11 @@ export class ErasedFiles {
   }
 
   drop(account: string): Promise<void> {
-    return deleteRows(this.deps.store, ERASED_FILES_NAMESPACE, below(account));
+    return deleteRows(this.deps.store, ERASED_FILES_NAMESPACE, keyRangeUnder(account));
   }
 
   private async *list(account: string, after = ''): AsyncIterable<string> {
-    const { gte: prefix, lt } = below(account);
+    const { gte: prefix, lt } = keyRangeUnder(account);
     for await (const [key] of this.deps.store.iterate(ERASED_FILES_NAMESPACE, { gt: prefix + after, lt }))
       yield key.slice(prefix.length);
   }

@@ -3,30 +3,30 @@
  * coordinator. Records are deleted immediately, and files once no other account is known to reference them. Each stage
  * is idempotent, and is marked as done only after the store has been compacted.
  */
-import type { BlobStore, KeptBlob } from '../blobs/blob.js';
-import type { UntouchedCopies } from '../calls/erasure.js';
-import { judgeErased } from '../deletion/verdict.js';
+import type { BlobStore, RetainedBlob } from '../blobs/blob.js';
+import type { UnerasedBackups } from '../calls/erasure.js';
+import { decideErasedBlobDeletion } from '../deletion/decision.js';
 import type { AccountLog } from '../log/account-log.js';
-import { backupStatus } from '../ops/backup/record.js';
-import { NOTES_NAMESPACE } from '../ops/usage/notes.js';
+import { readBackupStatus } from '../ops/backup/record.js';
+import { USAGE_CHECKPOINT_NAMESPACE } from '../ops/usage/checkpoints.js';
 import type { Clock } from '../runtime/clock.js';
 import type { DataFolder } from '../runtime/data-folder.js';
 import { describeError } from '../runtime/errors.js';
-import { Background, type Part } from '../runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { deleteRows, rowsOf } from '../runtime/store/delete-rows.js';
-import { keptCopies } from '../runtime/store/migrations/kept-copy.js';
+import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
+import { listRollbackCopies } from '../runtime/store/migrations/rollback-copy.js';
 import type { Store } from '../runtime/store/store.js';
-import { pauseAfter } from '../runtime/waiting/backoff.js';
-import { Wakeup } from '../runtime/waiting/wakeup.js';
+import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
+import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { ErasedFiles } from './erased-files.js';
-import { deleteLog, filesInLog } from './log-rows.js';
-import type { Erasure, Tombstones } from './tombstones.js';
+import { deleteAccountLog, listBlobsInLog } from './log-rows.js';
+import type { AccountErasureState, Tombstones } from './tombstones.js';
 
-export const ERASURE_RETRY = { firstMs: 1000, mostMs: 60_000 };
+export const ERASURE_RETRY_BACKOFF = { firstMs: 1000, mostMs: 60_000 };
 
 /** The erasure operations that nodes and the coordinator implement differently. */
-export interface ErasureHolder {
+export interface ErasureHooks {
   /** Store namespaces whose keys contain e-mail addresses or names. */
   personalKeys: readonly string[];
   /** Stops the account's work and deletes its data outside the log. */
@@ -40,27 +40,27 @@ export interface ErasureHolder {
   finish?(account: string): Promise<void>;
 }
 
-export interface EraserDeps {
+export interface AccountEraserDeps {
   tombstones: Tombstones;
   files: Pick<ErasedFiles, 'add'>;
   store: Store;
   log: () => Pick<AccountLog, 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
   usage: { refresh(): Promise<unknown> };
-  holder: ErasureHolder;
+  holder: ErasureHooks;
   clock: Clock;
   logger: Logger;
 }
 
-export class Eraser implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class AccountEraser implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private rounds = 0;
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: EraserDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: AccountEraserDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -71,7 +71,10 @@ export class Eraser implements Part {
         await this.advance('ordered', 'records-erased', (account) => this.eraseRecords(account, signal));
         await this.advance('records-erased', 'erased', (account) => this.eraseFiles(account, signal));
         const isDone = tombstones.at('erased').length === tombstones.size;
-        await this.wakeup.wait(signal, isDone ? undefined : pauseAfter(this.rounds++, ERASURE_RETRY));
+        await this.wakeup.wait(
+          signal,
+          isDone ? undefined : getExponentialDelayMs(this.rounds++, ERASURE_RETRY_BACKOFF),
+        );
       }
     });
   }
@@ -90,14 +93,18 @@ export class Eraser implements Part {
   /**
    * Runs one stage for all accounts that are due. They share one compaction, and a failure does not block the others.
    */
-  private async advance(from: Erasure['stage'], to: Erasure['stage'], step: (account: string) => Promise<boolean>) {
+  private async advance(
+    from: AccountErasureState['stage'],
+    to: AccountErasureState['stage'],
+    step: (account: string) => Promise<boolean>,
+  ) {
     const { tombstones, store, holder, logger } = this.deps;
     const { signal } = this.background;
     const warn = (error: unknown) => {
       if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'account erasure is incomplete; will retry');
       return false;
     };
-    const finished: Erasure[] = [];
+    const finished: AccountErasureState[] = [];
     for (const erasure of tombstones.at(from)) {
       if (!signal.aborted && (await step(erasure.account).catch(warn))) finished.push(erasure);
     }
@@ -114,12 +121,12 @@ export class Eraser implements Part {
   private async eraseRecords(account: string, signal: AbortSignal): Promise<boolean> {
     const { store, log, files, holder, usage } = this.deps;
     await log().unload?.(account);
-    await files.add(account, filesInLog(store, account));
+    await files.add(account, listBlobsInLog(store, account));
     await holder.forget(account, signal);
-    await deleteLog(store, account);
+    await deleteAccountLog(store, account);
     // The usage tables notice the new tombstone, and are rebuilt from the remaining logs.
     await usage.refresh();
-    await deleteRows(store, NOTES_NAMESPACE, rowsOf(account));
+    await deleteRows(store, USAGE_CHECKPOINT_NAMESPACE, keyRangeForId(account));
     return true;
   }
 
@@ -145,15 +152,15 @@ export class Eraser implements Part {
     const { holder, clock } = this.deps;
     const blobs = this.deps.blobs();
     if (await holder.isNeeded(blob)) return true;
-    const canDelete = async ({ keptAt }: KeptBlob) => {
+    const canDelete = async ({ keptAt }: RetainedBlob) => {
       const context = { now: clock.now(), busySince: holder.busySince?.() };
-      return judgeErased({ isNeeded: await holder.isNeeded(blob), keptAt }, context).may === 'go';
+      return decideErasedBlobDeletion({ isNeeded: await holder.isNeeded(blob), keptAt }, context).may === 'go';
     };
     if (blobs.has(blob) && !(await blobs.remove(blob, canDelete))) return false;
     return (await blobs.removeRemnants?.(blob)) ?? true;
   }
 }
 
-export function untouchedCopiesOf(folder: DataFolder): UntouchedCopies {
-  return { lastBackupAt: backupStatus(folder.path).lastBackupAt, upgradeCopies: keptCopies(folder).length };
+export function getUnerasedBackupInfo(folder: DataFolder): UnerasedBackups {
+  return { lastBackupAt: readBackupStatus(folder.path).lastBackupAt, upgradeCopies: listRollbackCopies(folder).length };
 }

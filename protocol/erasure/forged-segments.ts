@@ -3,27 +3,27 @@
  * and deletes the segments that fail it, so that no member can plant roles at a holder before the holder is upgraded.
  */
 import { LOG_NAMESPACE } from '../log/namespaces.js';
-import { segmentRow } from '../log/rows.js';
+import { segmentRowSchema } from '../log/rows.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { StepDeps } from '../runtime/store/migrations/migration.js';
+import type { MigrationStepDeps } from '../runtime/store/migrations/migration.js';
 import { readJson, type StoreOp } from '../runtime/store/store.js';
 import { checkInstitutionLease, isInstitutionLog, isStandaloneLog } from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
-import { deleteLog } from './log-rows.js';
+import { deleteAccountLog } from './log-rows.js';
 
 /**
  * Deletes forged segments before the records are rebuilt. Also deletes obsolete standalone logs other than `ownLog`.
  */
 export async function dropForgedSegments(
-  { store, log }: Pick<StepDeps, 'store' | 'log'>,
+  { store, log }: Pick<MigrationStepDeps, 'store' | 'log'>,
   { coordinator, ownLog }: { coordinator: string | undefined; ownLog?: string },
 ): Promise<void> {
   const { segment, position, entry, head } = LOG_NAMESPACE;
   for await (const [name, bytes] of store.iterate(segment)) {
     const [id = ''] = name.split('/');
     if (isStandaloneLog(id) && id !== ownLog) {
-      await deleteLog(store, id);
-    } else if (isInstitutionLog(id) && !isGenuine(segmentRow.parse(readJson(bytes)).lease, coordinator)) {
+      await deleteAccountLog(store, id);
+    } else if (isInstitutionLog(id) && !isGenuine(segmentRowSchema.parse(readJson(bytes)).lease, coordinator)) {
       log.warn({ segment: name }, 'deleted an institution log segment written by a node outside the institution');
       const ops: StoreOp[] = [];
       for (const ns of [segment, position, entry, head]) {

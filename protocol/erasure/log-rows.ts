@@ -1,10 +1,10 @@
 /** Reads and deletes the stored log of an erased account. It works on rows, so a damaged log can be erased too. */
 
 import type { StoredRecord } from '../account/patch.js';
-import { blobIdsIn } from '../log/blob-needs.js';
-import { below, LOG_NAMESPACE, recordKey } from '../log/namespaces.js';
-import { shareableOps } from '../log/shareable.js';
-import { deleteRows, rowsOf } from '../runtime/store/delete-rows.js';
+import { extractBlobIds } from '../log/blob-needs.js';
+import { getRecordStoreKey, keyRangeUnder, LOG_NAMESPACE } from '../log/namespaces.js';
+import { createSharingIndexOps } from '../log/shareable.js';
+import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
 import { readJson, type Store, type StoreOp } from '../runtime/store/store.js';
 
 const OPS_PER_BATCH = 1000;
@@ -30,14 +30,14 @@ const ACCOUNT_ID_LOCATION: Record<keyof typeof LOG_NAMESPACE, 'key prefix' | 'ke
 };
 
 /** Yields every blob id in an account's log, including those of purged datasets and unknown entry types. */
-export async function* filesInLog(store: Store, account: string): AsyncIterable<string> {
-  for await (const [, bytes] of store.iterate(LOG_NAMESPACE.entry, below(account))) {
-    yield* blobIdsIn(Buffer.from(bytes).toString('latin1'));
+export async function* listBlobsInLog(store: Store, account: string): AsyncIterable<string> {
+  for await (const [, bytes] of store.iterate(LOG_NAMESPACE.entry, keyRangeUnder(account))) {
+    yield* extractBlobIds(Buffer.from(bytes).toString('latin1'));
   }
 }
 
-export async function addressInLog(store: Store, account: string): Promise<string | undefined> {
-  const bytes = await store.get(LOG_NAMESPACE.record, recordKey(account, 'account', account));
+export async function readEmailFromLog(store: Store, account: string): Promise<string | undefined> {
+  const bytes = await store.get(LOG_NAMESPACE.record, getRecordStoreKey(account, 'account', account));
   try {
     const email = readJson<StoredRecord>(bytes)?.last.email?.[1];
     return typeof email === 'string' ? email : undefined;
@@ -47,16 +47,16 @@ export async function addressInLog(store: Store, account: string): Promise<strin
 }
 
 /** Deletes the records and indexes of a log, and keeps its segments. */
-export function deleteFoldedRows(store: Store, account: string): Promise<void> {
-  return deleteLog(store, account, ['position', 'segment', 'head', 'entry']);
+export function deleteDerivedLogRows(store: Store, account: string): Promise<void> {
+  return deleteAccountLog(store, account, ['position', 'segment', 'head', 'entry']);
 }
 
-export async function deleteLog(store: Store, account: string, kept: readonly string[] = []): Promise<void> {
+export async function deleteAccountLog(store: Store, account: string, kept: readonly string[] = []): Promise<void> {
   for (const [name, location] of Object.entries(ACCOUNT_ID_LOCATION)) {
     if (kept.includes(name)) continue;
     const ns = LOG_NAMESPACE[name as keyof typeof LOG_NAMESPACE];
     if (ns === LOG_NAMESPACE.record) await indexTransferredLibraries(store, account);
-    if (location === 'key prefix') await deleteRows(store, ns, rowsOf(account));
+    if (location === 'key prefix') await deleteRows(store, ns, keyRangeForId(account));
     else if (location === 'key') await deleteRows(store, ns, {}, (key) => key.includes(`/${account}/`));
     else if (location === 'value') await deleteRows(store, ns, {}, (_key, value) => value === account);
   }
@@ -69,24 +69,25 @@ export async function deleteLog(store: Store, account: string, kept: readonly st
 async function indexTransferredLibraries(store: Store, erased: string): Promise<void> {
   const { account: accounts, record: records } = LOG_NAMESPACE;
   const owners = new Set<string>();
-  for await (const [key] of store.iterate(records, below(`${erased}/library`))) {
+  for await (const [key] of store.iterate(records, keyRangeUnder(`${erased}/library`))) {
     for await (const [account] of store.iterate(accounts)) {
       if (await store.get(records, key.replace(erased, account))) owners.add(account);
     }
   }
   // The institution's log has taken over the user's contributions to other libraries.
-  for await (const [, bytes] of store.iterate(records, below(`${erased}/libraryLink`))) {
+  for await (const [, bytes] of store.iterate(records, keyRangeUnder(`${erased}/libraryLink`))) {
     const library = String(readJson<StoredRecord>(bytes)?.last.library?.[1]);
-    for await (const [, account] of store.iterate(LOG_NAMESPACE.listed, below(`${library}/libraryLink`))) {
+    for await (const [, account] of store.iterate(LOG_NAMESPACE.listed, keyRangeUnder(`${library}/libraryLink`))) {
       owners.add(Buffer.from(account).toString('latin1'));
     }
   }
   owners.delete(erased);
   const ops: StoreOp[] = [];
   for (const owner of owners) {
-    for await (const [key] of store.iterate(records, below(erased))) {
+    for await (const [key] of store.iterate(records, keyRangeUnder(erased))) {
       const record = readJson<StoredRecord>(await store.get(records, key.replace(erased, owner)));
-      if (ops.push(...shareableOps(owner, undefined, record)) >= OPS_PER_BATCH) await store.commit(ops.splice(0));
+      if (ops.push(...createSharingIndexOps(owner, undefined, record)) >= OPS_PER_BATCH)
+        await store.commit(ops.splice(0));
     }
   }
   await store.commit(ops);

@@ -5,11 +5,11 @@
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { confirmedStage } from '../calls/erasure.js';
+import { confirmedErasureStageSchema } from '../calls/erasure.js';
 import { LOG_NAMESPACE } from '../log/namespaces.js';
 import { readJson, type Store } from '../runtime/store/store.js';
-import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { Tombstone } from '../trust/erasure.js';
 
 export const TOMBSTONES_NAMESPACE = 'erasure.tombstone';
@@ -19,14 +19,14 @@ const row = z.object({
   orderedAt: z.number(),
   round: z.number(),
   token: z.string().optional(),
-  stage: z.enum(['ordered', ...confirmedStage.options]),
+  stage: z.enum(['ordered', ...confirmedErasureStageSchema.options]),
 });
-export type Erasure = Readonly<z.output<typeof row>>;
+export type AccountErasureState = Readonly<z.output<typeof row>>;
 
 export class Tombstones {
-  private readonly erasures = new Map<string, Erasure>();
+  private readonly erasures = new Map<string, AccountErasureState>();
   private readonly listeners = new Listeners();
-  private readonly writing = new Limit(1);
+  private readonly writing = new Semaphore(1);
   private cachedDigest: string | undefined;
 
   private constructor(private readonly store: Store) {}
@@ -44,7 +44,7 @@ export class Tombstones {
 
   readonly has = (account: string): boolean => this.erasures.has(account);
 
-  get(account: string): Erasure | undefined {
+  get(account: string): AccountErasureState | undefined {
     return this.erasures.get(account);
   }
 
@@ -52,12 +52,12 @@ export class Tombstones {
     return this.erasures.size;
   }
 
-  at(stage: Erasure['stage']): Erasure[] {
+  at(stage: AccountErasureState['stage']): AccountErasureState[] {
     return [...this.erasures.values()].filter((one) => one.stage === stage);
   }
 
   /** Returns the countersigned erasures, which apply to the whole network, sorted by account. */
-  countersigned(): (Erasure & { token: string })[] {
+  countersigned(): (AccountErasureState & { token: string })[] {
     return [...this.erasures.values()]
       .flatMap(({ token, ...rest }) => (token === undefined ? [] : [{ ...rest, token }]))
       .sort((a, b) => (a.account < b.account ? -1 : 1));
@@ -82,7 +82,7 @@ export class Tombstones {
   }
 
   /** Moves erasures to a stage, skipping any whose next round has started since the caller read it. */
-  transition(erasures: readonly Erasure[], stage: Erasure['stage']): Promise<void> {
+  transition(erasures: readonly AccountErasureState[], stage: AccountErasureState['stage']): Promise<void> {
     return this.writing.run(() =>
       this.save(erasures.filter((one) => this.get(one.account) === one).map((one) => ({ ...one, stage }))),
     );
@@ -92,7 +92,7 @@ export class Tombstones {
     return this.listeners.add(listener);
   }
 
-  private async save(erasures: readonly Erasure[]): Promise<void> {
+  private async save(erasures: readonly AccountErasureState[]): Promise<void> {
     if (erasures.length === 0) return;
     await this.store.commit(
       erasures.map((one) => ({ ns: TOMBSTONES_NAMESPACE, key: one.account, value: JSON.stringify(one) })),

@@ -6,15 +6,15 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
-import { Background } from '../runtime/lifecycle.js';
+import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Store } from '../runtime/store/store.js';
-import { checkAccount, loadAccount } from './account-loader.js';
-import { type AccountState, putAccount, type SegmentState } from './account-state.js';
-import { ChangeTimes } from './change-times.js';
-import { Residents } from './residents.js';
-import type { RowReader } from './rows.js';
-import type { FoldedView } from './view.js';
+import { loadAccount, verifyAccountLog } from './account-loader.js';
+import { type AccountState, createAccountRowOp, type SegmentState } from './account-state.js';
+import { ChangeTimestampSource } from './change-times.js';
+import { AccountEvictionPolicy } from './residents.js';
+import type { LogRowReader } from './rows.js';
+import type { MaterialisedAccountView } from './view.js';
 
 /**
  * Limits the set of verified accounts to one per this many cached records. An account dropped from the set is verified
@@ -23,13 +23,13 @@ import type { FoldedView } from './view.js';
 const RECORDS_PER_CHECKED = 4;
 
 /** Why an account is loaded. `pass` is a read during a scan of many accounts. */
-export type Purpose = 'read' | 'write' | 'pass';
+export type AccountAccessMode = 'read' | 'write' | 'pass';
 
 export interface AccountCacheDeps {
   store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
   log: Logger;
-  rows: RowReader;
+  rows: LogRowReader;
   /** Resolves when the stored state can be trusted after a failed write. Rejects while the disk is not writable. */
   ready: () => Promise<void>;
   /** Whether the last write failed. Stored data may then be read, but must not be the basis of new writes. */
@@ -48,10 +48,10 @@ const EMPTY_STORE: AccountCacheDeps['store'] = {
 
 export class AccountCache {
   private generation = 0;
-  private readonly residents: Residents;
+  private readonly residents: AccountEvictionPolicy;
   private readonly loading = new Map<string, Promise<void>>();
-  private readonly evicted = new Map<string, WeakRef<FoldedView>>();
-  private readonly stateByView = new WeakMap<FoldedView, AccountState>();
+  private readonly evicted = new Map<string, WeakRef<MaterialisedAccountView>>();
+  private readonly stateByView = new WeakMap<MaterialisedAccountView, AccountState>();
   private readonly collected = new FinalizationRegistry<string>((account) => {
     if (this.evicted.get(account)?.deref() === undefined) this.evicted.delete(account);
   });
@@ -59,18 +59,21 @@ export class AccountCache {
   private readonly checked = new Set<string>();
   /** Corruption errors found by background verification, by account. */
   private readonly damaged = new Map<string, unknown>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   /** The last queued background verification. They run one at a time, since each may read a gigabyte. */
   private checking: Promise<void> = Promise.resolve();
-  readonly times: ChangeTimes;
+  readonly times: ChangeTimestampSource;
 
   constructor(
     private readonly deps: AccountCacheDeps,
     private readonly options: { viewRecordsMax: number },
   ) {
-    this.background = new Background({ log: deps.log });
-    this.times = new ChangeTimes(deps);
-    this.residents = new Residents({ clock: deps.clock, onEvicted: (state) => this.retainWeakly(state) }, options);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.times = new ChangeTimestampSource(deps);
+    this.residents = new AccountEvictionPolicy(
+      { clock: deps.clock, onEvicted: (state) => this.retainWeakly(state) },
+      options,
+    );
   }
 
   stop(): Promise<void> {
@@ -81,7 +84,7 @@ export class AccountCache {
    * Returns an account's state, loading it if necessary. Pair each call with `release`. Only writers wait for recovery
    * from a failed write.
    */
-  async acquire(account: string, purpose: Purpose): Promise<AccountState> {
+  async acquire(account: string, purpose: AccountAccessMode): Promise<AccountState> {
     for (;;) {
       if (purpose === 'write') await this.deps.ready();
       if (this.damaged.has(account) && !this.deps.isErased?.(account)) throw this.damaged.get(account);
@@ -127,7 +130,7 @@ export class AccountCache {
     this.generation++;
   }
 
-  /** Returns the timestamp for the next applied change. See `ChangeTimes`. */
+  /** Returns the timestamp for the next applied change. See `ChangeTimestampSource`. */
   nextApplied(state?: AccountState): number {
     return this.times.next(state?.clock.lastMs);
   }
@@ -159,7 +162,9 @@ export class AccountCache {
       const { clock, view, tally } = loaded.state;
       const { substitute } = view.shownTimes;
       if (substitute !== undefined && loaded.applied > this.times.ceiling && !this.deps.isInDoubt()) {
-        this.deps.store.commit([putAccount(account, clock.last, substitute, tally, substitute)]).catch(() => {});
+        this.deps.store
+          .commit([createAccountRowOp(account, clock.last, substitute, tally, substitute)])
+          .catch(() => {});
       }
       if (unchecked)
         this.background.run('verify an account log', (signal) => this.verifyInBackground(account, unchecked, signal));
@@ -189,7 +194,7 @@ export class AccountCache {
     signal: AbortSignal,
   ): Promise<void> {
     const { generation } = this;
-    const verification = this.checking.then(() => checkAccount(this.deps, account, segments, signal));
+    const verification = this.checking.then(() => verifyAccountLog(this.deps, account, segments, signal));
     this.checking = verification.catch(() => {});
     try {
       await verification;

@@ -1,36 +1,43 @@
 /**
  * Loads an account's segments and record index from disk. The records themselves are read on demand.
  * The first load in a process verifies every hash chain, so that a damaged log is not served, merged or replicated.
- * Short logs are verified immediately, and long ones in the background (`checkAccount`). Records written by another
+ * Short logs are verified immediately, and long ones in the background (`verifyAccountLog`). Records written by another
  * reducer version are rebuilt from the entries.
  */
 
-import type { Entry, HybridTime, JsonValue } from '../account/entry.js';
+import type { AccountLogEntry, HybridTime, JsonValue } from '../account/entry.js';
 import type { StoredRecord } from '../account/patch.js';
 import type { Clock } from '../runtime/clock.js';
-import { printable } from '../runtime/errors.js';
+import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
-import { type AccountState, loadedSegment, putAccount, type SegmentState } from './account-state.js';
-import { needRows, unreadBlobs } from './blob-needs.js';
+import { type AccountState, createAccountRowOp, restoreSegmentState, type SegmentState } from './account-state.js';
+import { type AccountTotals, addRecordToTotals, createEmptyAccountTotals } from './account-totals.js';
+import { findBlobsInUnknownFields, rebuildBlobReferenceRows } from './blob-needs.js';
 import { canonicalJson } from './canonical.js';
-import { foldInto, REDUCER_VERSION } from './fold.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
-import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from './namespaces.js';
-import { Outlines } from './outline.js';
-import { deleteOutlines, newsOps, readOutlines } from './outline-rows.js';
-import { type AccountRow, accountRow, positionRow, putRecord, type RowReader, segmentRow } from './rows.js';
-import { chainHash, decodeEntry, headerHash } from './segment.js';
-import { shareableOps } from './shareable.js';
-import { countRecord, emptyTally, type Tally } from './tally.js';
-import { FoldedView, type StoredView } from './view.js';
+import { getEntryStoreKey, getRecordStoreKey, keyRangeUnder, LOG_NAMESPACE, parseSegmentKey } from './namespaces.js';
+import { RecordIndex } from './record-index.js';
+import { createIndexDeletionOps, createIndexUpdateOps, readRecordIndex } from './record-index-rows.js';
+import { applyEntryToRecords, REDUCER_VERSION } from './reduce.js';
+import {
+  type AccountRow,
+  accountRowSchema,
+  createRecordPutOp,
+  type LogRowReader,
+  positionRowSchema,
+  segmentRowSchema,
+} from './rows.js';
+import { decodeEntry, extendChainHash, hashSegmentHeader } from './segment.js';
+import { createSharingIndexOps } from './shareable.js';
+import { MaterialisedAccountView, type StoredView } from './view.js';
 
-export interface LoaderDeps {
+export interface AccountLoaderDeps {
   store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
-  rows: RowReader;
+  rows: LogRowReader;
 }
 
-export interface LoadRequest {
+export interface AccountLoadRequest {
   account: string;
   generation: number;
   /** Whether to verify the hash chain of every segment. */
@@ -48,7 +55,7 @@ export interface LoadRequest {
   onRead?: () => void;
 }
 
-export interface Loaded {
+export interface AccountLoadResult {
   state: AccountState;
   /** The number of rows written by a rebuild for another reducer version. Undefined if there was no rebuild. */
   refolded: number | undefined;
@@ -66,11 +73,11 @@ const INLINE_VERIFY_ENTRIES_MAX = 10_000;
  * Loads an account from the store, rebuilding its records if necessary.
  * @throws `log/corrupt`, or store errors
  */
-export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promise<Loaded> {
+export async function loadAccount(deps: AccountLoaderDeps, request: AccountLoadRequest): Promise<AccountLoadResult> {
   const { account, generation } = request;
   const { store, rows } = deps;
   const bytes = await store.get(LOG_NAMESPACE.account, account);
-  const row = bytes && rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
+  const row = bytes && rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
   const segments = await loadSegments(deps, account);
   if (segments.size === 0 && (row !== undefined || (await hasRecords(deps, account)))) {
     throw rows.corrupt(LOG_NAMESPACE.segment, account, 'the account has records but no segment');
@@ -101,8 +108,8 @@ export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promi
  * Verifies the hash chains of the segments, ignoring entries appended meanwhile.
  * @throws `log/corrupt`
  */
-export async function checkAccount(
-  deps: LoaderDeps,
+export async function verifyAccountLog(
+  deps: AccountLoaderDeps,
   account: string,
   segments: ReadonlyMap<string, SegmentState>,
   signal: AbortSignal,
@@ -116,8 +123,8 @@ function snapshotSegments(segments: ReadonlyMap<string, SegmentState>): Readonly
 }
 
 interface OpenedView {
-  view: FoldedView;
-  tally: Tally;
+  view: MaterialisedAccountView;
+  tally: AccountTotals;
   unsavedRow?: StoreOp;
   lastOutlines: number;
   clockLast?: HybridTime;
@@ -125,34 +132,42 @@ interface OpenedView {
   refolded?: number;
 }
 
-async function check(deps: LoaderDeps, account: string, segments: ReadonlyMap<string, SegmentState>): Promise<void> {
+async function check(
+  deps: AccountLoaderDeps,
+  account: string,
+  segments: ReadonlyMap<string, SegmentState>,
+): Promise<void> {
   await walkEntries(deps, account, segments);
-  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, below(account)))
+  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, keyRangeUnder(account)))
     deps.rows.record(key, bytes);
 }
 
 /** Opens a view for a new account. It is store-backed like any other, since the account may grow large. */
-function openEmpty(deps: LoaderDeps, request: LoadRequest): OpenedView {
-  const stored = { outlines: new Outlines(), times: new Map(), read: createRecordReader(deps, request) };
-  return { view: FoldedView.stored(request.account, stored, request.recordsMax), tally: emptyTally(), lastOutlines: 0 };
+function openEmpty(deps: AccountLoaderDeps, request: AccountLoadRequest): OpenedView {
+  const stored = { outlines: new RecordIndex(), times: new Map(), read: createRecordReader(deps, request) };
+  return {
+    view: MaterialisedAccountView.stored(request.account, stored, request.recordsMax),
+    tally: createEmptyAccountTotals(),
+    lastOutlines: 0,
+  };
 }
 
-async function openStored(deps: LoaderDeps, request: LoadRequest, row: AccountRow): Promise<OpenedView> {
+async function openStored(deps: AccountLoaderDeps, request: AccountLoadRequest, row: AccountRow): Promise<OpenedView> {
   const { account, save } = request;
-  const { outlines, times, last, joining } = await readOutlines(deps, account);
+  const { outlines, times, last, joining } = await readRecordIndex(deps, account);
   // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
   if (save && joining.length > 0) deps.store.commit(joining).catch(() => {});
-  const view = FoldedView.stored(
+  const view = MaterialisedAccountView.stored(
     account,
     { outlines, times, read: createRecordReader(deps, request) },
     request.recordsMax,
   );
   if (row.tally !== undefined) return { view, tally: row.tally, lastOutlines: last };
-  const tally = { ...emptyTally(), bytes: view.usedBytes() };
-  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, below(account))) {
-    countRecord(tally, deps.rows.record(key, bytes), 1);
+  const tally = { ...createEmptyAccountTotals(), bytes: view.usedBytes() };
+  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, keyRangeUnder(account))) {
+    addRecordToTotals(tally, deps.rows.record(key, bytes), 1);
   }
-  return { view, tally, lastOutlines: last, unsavedRow: putAccount(account, row.clock, row.applied, tally) };
+  return { view, tally, lastOutlines: last, unsavedRow: createAccountRowOp(account, row.clock, row.applied, tally) };
 }
 
 /**
@@ -160,8 +175,8 @@ async function openStored(deps: LoaderDeps, request: LoadRequest, row: AccountRo
  * missing.
  */
 async function rebuildView(
-  deps: LoaderDeps,
-  request: LoadRequest,
+  deps: AccountLoaderDeps,
+  request: AccountLoadRequest,
   { row, segments, isFolded }: { row: AccountRow | undefined; segments: Map<string, SegmentState>; isFolded: boolean },
 ): Promise<OpenedView> {
   const { account } = request;
@@ -169,73 +184,77 @@ async function rebuildView(
   let records = existing;
   let clockLast = row?.clock ?? HYBRID_TIME_ZERO;
   let applied = Math.max(request.applied, (row?.applied ?? 0) + 1);
-  const ops: StoreOp[] = await deleteOutlines(deps.store, account);
+  const ops: StoreOp[] = await createIndexDeletionOps(deps.store, account);
   let refolded: number | undefined;
   if (!isFolded) {
     const rebuilt = new Map<string, StoredRecord>();
     const unread = new Set<string>();
-    const visit = (entry: Entry) => {
-      for (const blob of unreadBlobs(entry)) unread.add(blob);
+    const visit = (entry: AccountLogEntry) => {
+      for (const blob of findBlobsInUnknownFields(entry)) unread.add(blob);
       if (entry.time > clockLast) clockLast = entry.time;
-      foldInto(rebuilt, entry);
+      applyEntryToRecords(rebuilt, entry);
     };
     await walkEntries(deps, account, segments, { visit });
     for (const record of existing.values()) if (record.applied >= applied) applied = record.applied + 1;
     const changed = replaceRecords(account, existing, rebuilt, applied);
     refolded = changed.length;
-    const view = (all: ReadonlyMap<string, StoredRecord>) => new FoldedView(account, all.values());
-    ops.push(...changed, ...needRows(view(existing), view(rebuilt), unread, applied));
+    const view = (all: ReadonlyMap<string, StoredRecord>) => new MaterialisedAccountView(account, all.values());
+    ops.push(...changed, ...rebuildBlobReferenceRows(view(existing), view(rebuilt), unread, applied));
     records = rebuilt;
   }
-  const view = new FoldedView(account, records.values());
-  const tally = { ...emptyTally(), bytes: view.usedBytes() };
-  for (const record of records.values()) countRecord(tally, record, 1);
-  const news = newsOps(account, view.takeNews(), 0);
+  const view = new MaterialisedAccountView(account, records.values());
+  const tally = { ...createEmptyAccountTotals(), bytes: view.usedBytes() };
+  for (const record of records.values()) addRecordToTotals(tally, record, 1);
+  const news = createIndexUpdateOps(account, view.takeNews(), 0);
   if (request.save) {
-    await deps.store.commit([...ops, ...news.ops, putAccount(account, clockLast, applied, tally)]);
+    await deps.store.commit([...ops, ...news.ops, createAccountRowOp(account, clockLast, applied, tally)]);
   }
   if (request.save) view.isStored(createRecordReader(deps, request));
   view.saved();
   return { view, tally, lastOutlines: news.last, clockLast, applied, refolded };
 }
 
-function createRecordReader({ store, rows }: LoaderDeps, { account, onRead }: LoadRequest): StoredView['read'] {
+function createRecordReader(
+  { store, rows }: AccountLoaderDeps,
+  { account, onRead }: AccountLoadRequest,
+): StoredView['read'] {
   return (kind, id) => {
     onRead?.();
-    const key = recordKey(account, kind, id);
+    const key = getRecordStoreKey(account, kind, id);
     const bytes = store.getSync(LOG_NAMESPACE.record, key);
     if (bytes === undefined) throw rows.corrupt(LOG_NAMESPACE.record, key, 'it is missing');
     return rows.record(key, bytes);
   };
 }
 
-async function hasRecords({ store }: LoaderDeps, account: string): Promise<boolean> {
-  for await (const _ of store.iterate(LOG_NAMESPACE.record, { ...below(account), limit: 1 })) return true;
+async function hasRecords({ store }: AccountLoaderDeps, account: string): Promise<boolean> {
+  for await (const _ of store.iterate(LOG_NAMESPACE.record, { ...keyRangeUnder(account), limit: 1 })) return true;
   return false;
 }
 
-async function loadSegments(deps: LoaderDeps, account: string): Promise<Map<string, SegmentState>> {
+async function loadSegments(deps: AccountLoaderDeps, account: string): Promise<Map<string, SegmentState>> {
   const { store, rows } = deps;
   const headers = new Map<string, Uint8Array>();
-  for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.segment, below(account))) headers.set(text, bytes);
+  for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.segment, keyRangeUnder(account)))
+    headers.set(text, bytes);
   const segments = new Map<string, SegmentState>();
-  for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.position, below(account))) {
+  for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.position, keyRangeUnder(account))) {
     const key = parseSegmentKey(text);
     if (key === undefined) throw rows.corrupt(LOG_NAMESPACE.position, text, 'its key is not a valid segment key');
     const header = headers.get(text);
     if (header === undefined) throw rows.corrupt(LOG_NAMESPACE.segment, text, 'it is missing');
     headers.delete(text);
-    const position = rows.json(positionRow, LOG_NAMESPACE.position, text, bytes);
-    const segment = rows.json(segmentRow, LOG_NAMESPACE.segment, text, header);
-    segments.set(text, loadedSegment(key, segment, position));
+    const position = rows.json(positionRowSchema, LOG_NAMESPACE.position, text, bytes);
+    const segment = rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, header);
+    segments.set(text, restoreSegmentState(key, segment, position));
   }
   for (const text of headers.keys()) throw rows.corrupt(LOG_NAMESPACE.position, text, 'it is missing');
   return segments;
 }
 
-async function loadRecords(deps: LoaderDeps, account: string): Promise<Map<string, StoredRecord>> {
+async function loadRecords(deps: AccountLoaderDeps, account: string): Promise<Map<string, StoredRecord>> {
   const records = new Map<string, StoredRecord>();
-  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, below(account))) {
+  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, keyRangeUnder(account))) {
     const record = deps.rows.record(key, bytes);
     records.set(`${record.kind}/${record.id}`, record);
   }
@@ -244,7 +263,7 @@ async function loadRecords(deps: LoaderDeps, account: string): Promise<Map<strin
 
 interface WalkOptions {
   /** Called with each entry. Entries are decoded only if this is set. */
-  visit?: (entry: Entry) => void;
+  visit?: (entry: AccountLogEntry) => void;
   signal?: AbortSignal;
   /** Whether to tolerate entries and segments added since `segments` was read. */
   mayGrow?: boolean;
@@ -252,7 +271,7 @@ interface WalkOptions {
 
 /** Visits all entries in key order, and verifies that each segment is complete and ends with its recorded hash. */
 async function walkEntries(
-  deps: LoaderDeps,
+  deps: AccountLoaderDeps,
   account: string,
   segments: ReadonlyMap<string, SegmentState>,
   { visit, signal, mayGrow = false }: WalkOptions = {},
@@ -260,8 +279,8 @@ async function walkEntries(
   const { rows } = deps;
   const ns = LOG_NAMESPACE.entry;
   const reached = new Map<string, { seq: number; hash: Uint8Array }>();
-  for (const segment of segments.values()) reached.set(segment.text, { seq: 0, hash: headerHash(segment) });
-  for await (const [key, row] of deps.store.iterate(ns, below(account))) {
+  for (const segment of segments.values()) reached.set(segment.text, { seq: 0, hash: hashSegmentHeader(segment) });
+  for await (const [key, row] of deps.store.iterate(ns, keyRangeUnder(account))) {
     signal?.throwIfAborted();
     const text = key.slice(0, key.lastIndexOf('/'));
     const segment = segments.get(text);
@@ -271,23 +290,24 @@ async function walkEntries(
       throw rows.corrupt(LOG_NAMESPACE.segment, text, 'it is missing');
     }
     if (mayGrow && at.seq === segment.chain.seq) continue;
-    const expected = entryKey(text, at.seq + 1);
+    const expected = getEntryStoreKey(text, at.seq + 1);
     if (key !== expected) throw rows.corrupt(ns, expected, 'it is missing');
     if (at.seq >= segment.chain.seq) throw rows.corrupt(ns, key, 'it is past the end of its segment');
     const { hash, bytes } = rows.entry(key, row);
-    if (Buffer.compare(hash, chainHash(at.hash, bytes)) !== 0) throw rows.corrupt(ns, key, 'its hash does not match');
+    if (Buffer.compare(hash, extendChainHash(at.hash, bytes)) !== 0)
+      throw rows.corrupt(ns, key, 'its hash does not match');
     at.seq++;
     at.hash = hash;
     if (visit === undefined) continue;
     try {
       visit(decodeEntry(segment.key, bytes));
     } catch (error) {
-      throw rows.corrupt(ns, key, printable((error as Error).message), error);
+      throw rows.corrupt(ns, key, sanitiseForDisplay((error as Error).message), error);
     }
   }
   for (const segment of segments.values()) {
     const at = reached.get(segment.text) as { seq: number; hash: Uint8Array };
-    if (at.seq < segment.chain.seq) throw rows.corrupt(ns, entryKey(segment.text, at.seq + 1), 'it is missing');
+    if (at.seq < segment.chain.seq) throw rows.corrupt(ns, getEntryStoreKey(segment.text, at.seq + 1), 'it is missing');
     if (Buffer.compare(at.hash, segment.chain.hash) !== 0) {
       throw rows.corrupt(LOG_NAMESPACE.position, segment.text, 'its hash does not match the entries');
     }
@@ -308,18 +328,18 @@ function replaceRecords(
   for (const [name, record] of rebuilt) {
     const before = existing.get(name);
     // Index unchanged records too, because older versions had no sharing indexes.
-    ops.push(...shareableOps(account, undefined, record));
+    ops.push(...createSharingIndexOps(account, undefined, record));
     if (before && sameContent(before, record)) rebuilt.set(name, before);
     else {
       const changed = { ...record, applied };
       rebuilt.set(name, changed);
-      ops.push(putRecord(account, changed));
+      ops.push(createRecordPutOp(account, changed));
     }
   }
   for (const [name, record] of existing) {
     if (rebuilt.has(name)) continue;
-    ops.push({ ns: LOG_NAMESPACE.record, key: recordKey(account, record.kind, record.id), delete: true });
-    ops.push(...shareableOps(account, record, undefined));
+    ops.push({ ns: LOG_NAMESPACE.record, key: getRecordStoreKey(account, record.kind, record.id), delete: true });
+    ops.push(...createSharingIndexOps(account, record, undefined));
   }
   return ops;
 }

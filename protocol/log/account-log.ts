@@ -4,15 +4,15 @@
  * batch.
  */
 
-import type { Draft, Entry, SegmentKey, WriterId } from '../account/entry.js';
+import type { AccountLogEntry, DraftEntry, SegmentKey, WriterId } from '../account/entry.js';
 import type { AccountView, RecordKind } from '../account/records.js';
-import type { Part } from '../runtime/lifecycle.js';
+import type { LifecycleService } from '../runtime/lifecycle.js';
 import type { StoreOp } from '../runtime/store/store.js';
-import type { BlobNeeds } from './blob-needs.js';
-import type { Census } from './census.js';
-import type { ChangeTimes } from './change-times.js';
-import type { SegmentPosition, SegmentRun, Vector } from './segment.js';
-import type { Listed } from './shareable.js';
+import type { AccountSummaryReader } from './account-summaries.js';
+import type { BlobReferenceIndex } from './blob-needs.js';
+import type { ChangeTimestampSource } from './change-times.js';
+import type { SegmentEntryBatch, SegmentPosition, VersionVector } from './segment.js';
+import type { SharedRecordRef } from './shareable.js';
 
 /** A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the segment. */
 export interface WriteLease {
@@ -43,26 +43,26 @@ export interface JournalItem {
   isErased?: true;
 }
 
-export interface Applied {
+export interface EntriesAppliedEvent {
   account: string;
   /** The entries that were new to this node, in the order applied. */
-  entries: Entry[];
+  entries: AccountLogEntry[];
   /** Whether this process wrote the entries. */
   own: boolean;
   /** The journal position of the last entry, if this process wrote the entries. */
   journal?: { writer: WriterId; position: number };
 }
 
-export interface AccountLog extends Part {
+export interface AccountLog extends LifecycleService {
   /**
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
    * continued.
    */
   readonly writer: WriterId;
   /** The index of the blobs that locally stored accounts reference. */
-  readonly needs: Pick<BlobNeeds, 'of' | 'all' | 'onNeeded'>;
+  readonly needs: Pick<BlobReferenceIndex, 'of' | 'all' | 'onNeeded'>;
   /** Totals and names of all locally stored accounts, available without loading them. */
-  readonly census: Pick<Census, 'all' | 'of' | 'where' | 'writtenByOthers' | 'recordOf'>;
+  readonly census: Pick<AccountSummaryReader, 'all' | 'of' | 'where' | 'writtenByOthers' | 'recordOf'>;
   /**
    * Returns an account's view, loading it if necessary. Request it again after a failed append, since it may show
    * unsaved changes. Scans over many accounts set `inPassing`, so that active accounts are not evicted.
@@ -75,15 +75,15 @@ export interface AccountLog extends Part {
    */
   append(
     account: string,
-    build: (view: AccountView) => Draft[] | { drafts: Draft[]; also: StoreOp[] },
-  ): Promise<{ entries: Entry[]; view: AccountView }>;
+    build: (view: AccountView) => DraftEntry[] | { drafts: DraftEntry[]; also: StoreOp[] },
+  ): Promise<{ entries: AccountLogEntry[]; view: AccountView }>;
   /** Lists the accounts with a locally stored segment, in id order, starting after the given id. */
   accounts(after?: string): AsyncIterable<string>;
   /** Returns the account that owns a shareable record, or undefined if no local account does. */
   ownerOf(id: string): Promise<string | undefined>;
   /** Lists the records of a kind that are shared with an account, or published (`EVERYBODY`), in id order. */
-  listedFor(audience: string, kind: RecordKind): AsyncIterable<Listed>;
-  vector(account: string): Promise<Vector>;
+  listedFor(audience: string, kind: RecordKind): AsyncIterable<SharedRecordRef>;
+  vector(account: string): Promise<VersionVector>;
   /** The nodes that have written to the account, the one with the highest epoch first. */
   writingNodes?(account: string): Promise<string[]>;
   /**
@@ -92,15 +92,15 @@ export interface AccountLog extends Part {
    * signed head may be later.
    * @returns An empty batch if there are no further entries, or undefined if the segment is unknown.
    */
-  read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentRun | undefined>;
+  read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentEntryBatch | undefined>;
   /**
    * Verifies the lease, head and hash chain of a peer's entries, then stores and applies the new ones. Idempotent.
    * @throws `log/untrusted`, `log/chain-broken` (same key and seq with another hash), `log/gap` (with the local
    * position)
    */
-  receive(run: SegmentRun): Promise<SegmentPosition>;
+  receive(run: SegmentEntryBatch): Promise<SegmentPosition>;
   /** Reads and decodes one entry. */
-  entry(key: SegmentKey, seq: number): Promise<Entry | undefined>;
+  entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
   /** The journal of one writer, from `position` on (1 is the first). */
   journal(writer: WriterId, position: number, limit: number): Promise<JournalItem[]>;
   /** Lists the local journals, of this process and of earlier starts, with the last position of each. */
@@ -122,7 +122,7 @@ export interface AccountLog extends Part {
   /** Waits for the work that began before an account was erased, and drops the account from memory. */
   unload?(account: string): Promise<void>;
   /** The source of `applied` timestamps, for polling and for changes that are not logged. */
-  readonly times: Pick<ChangeTimes, 'next' | 'tell'> & { readonly ceiling?: number };
+  readonly times: Pick<ChangeTimestampSource, 'next' | 'tell'> & { readonly ceiling?: number };
   /** Registers a listener that is called after each batch of entries is fsynced. */
-  onApplied(listener: (applied: Applied) => void): () => void;
+  onApplied(listener: (applied: EntriesAppliedEvent) => void): () => void;
 }

@@ -1,30 +1,36 @@
 /**
  * The in-memory state of one account: its view, clock and segment positions. Memory is ahead of the disk by the pending
  * commits; if one fails, the state is discarded.
- * All entries go through `stage`, which updates the view and returns the matching store operations, so that the two
+ * All entries go through `stageEntries`, which updates the view and returns the matching store operations, so that the two
  * cannot diverge.
  */
-import { patchesOf } from '../account/entries.js';
-import { type HybridTime, type SegmentKey, segmentKeyText, stampOf } from '../account/entry.js';
+import { entryToPatches } from '../account/entries.js';
+import { formatSegmentKey, getWriteStamp, type HybridTime, type SegmentKey } from '../account/entry.js';
 import type { StoredRecord } from '../account/patch.js';
 import type { StoreOp } from '../runtime/store/store.js';
-import { NeedChanges } from './blob-needs.js';
+import { type AccountTotals, updateAccountTotals } from './account-totals.js';
+import { BlobReferenceDiff } from './blob-needs.js';
 import { deepFreeze } from './canonical.js';
-import { REDUCER_VERSION } from './fold.js';
 import type { HybridClock } from './hybrid-clock.js';
-import { entryKey, LOG_NAMESPACE } from './namespaces.js';
-import { newsOps } from './outline-rows.js';
-import { type AccountRow, type PositionRow, putJson, putRecord, type SegmentRow } from './rows.js';
-import { type ChainedEntry, type ChainState, headerHash, toHex } from './segment.js';
-import { shareableOps } from './shareable.js';
-import { countChanges, type Tally } from './tally.js';
-import type { FoldedView } from './view.js';
+import { getEntryStoreKey, LOG_NAMESPACE } from './namespaces.js';
+import { createIndexUpdateOps } from './record-index-rows.js';
+import { REDUCER_VERSION } from './reduce.js';
+import {
+  type AccountRow,
+  createJsonPutOp,
+  createRecordPutOp,
+  type SegmentPositionRow,
+  type SegmentRow,
+} from './rows.js';
+import { type ChainedEntry, type ChainState, hashSegmentHeader, toHex } from './segment.js';
+import { createSharingIndexOps } from './shareable.js';
+import type { MaterialisedAccountView } from './view.js';
 
 /**
  * Maximum distance between the signed heads retained for a segment, unless one received batch was larger. Entries can
  * be served only up to a signed head.
  */
-export const HEAD_SPACING_BYTES = 256 * 1024;
+export const SIGNED_HEAD_SPACING_BYTES = 256 * 1024;
 /**
  * Maximum number of entries between retained heads. A receiver applies them all in one event loop turn (short-runs.ts).
  */
@@ -51,8 +57,8 @@ export interface AccountState {
   readonly account: string;
   /** The cache generation in which this state was loaded. The state is stale once the generation changes. */
   readonly generation: number;
-  readonly view: FoldedView;
-  readonly tally: Tally;
+  readonly view: MaterialisedAccountView;
+  readonly tally: AccountTotals;
   readonly clock: HybridClock;
   readonly segments: Map<string, SegmentState>;
   /** The sequence number of the account's last record index row. */
@@ -61,11 +67,11 @@ export interface AccountState {
   users: number;
 }
 
-export function newSegment(key: SegmentKey, row: SegmentRow): SegmentState {
-  const hash = headerHash({ key, lease: row.lease, base: row.base });
+export function createSegmentState(key: SegmentKey, row: SegmentRow): SegmentState {
+  const hash = hashSegmentHeader({ key, lease: row.lease, base: row.base });
   return {
     key,
-    text: segmentKeyText(key),
+    text: formatSegmentKey(key),
     ...row,
     chain: { seq: 0, hash, time: '' },
     bytes: 0,
@@ -73,8 +79,8 @@ export function newSegment(key: SegmentKey, row: SegmentRow): SegmentState {
   };
 }
 
-export function loadedSegment(key: SegmentKey, row: SegmentRow, position: PositionRow): SegmentState {
-  const segment = newSegment(key, row);
+export function restoreSegmentState(key: SegmentKey, row: SegmentRow, position: SegmentPositionRow): SegmentState {
+  const segment = createSegmentState(key, row);
   segment.chain = { seq: position.seq, hash: Buffer.from(position.hash, 'hex'), time: position.time };
   segment.bytes = position.bytes;
   segment.head = position.head;
@@ -87,7 +93,7 @@ export function loadedSegment(key: SegmentKey, row: SegmentRow, position: Positi
  * another node's segment, `head` is the signed head that covers the last entry. Synchronous, so that nothing can
  * interleave.
  */
-export function stage(
+export function stageEntries(
   state: AccountState,
   segment: SegmentState,
   entries: readonly ChainedEntry[],
@@ -95,25 +101,25 @@ export function stage(
   head?: string,
 ): { ops: StoreOp[]; needed: string[] } {
   const ops: StoreOp[] = [];
-  const needs = new NeedChanges(state.view);
+  const needs = new BlobReferenceDiff(state.view);
   if (!state.segments.has(segment.text)) {
     state.segments.set(segment.text, segment);
     const row: SegmentRow = { lease: segment.lease, node: segment.node, base: segment.base };
-    ops.push(putJson(LOG_NAMESPACE.segment, segment.text, row));
+    ops.push(createJsonPutOp(LOG_NAMESPACE.segment, segment.text, row));
   }
   const changed = new Map<string, { before: StoredRecord | undefined; record: StoredRecord }>();
   for (const { entry, bytes, hash } of entries) {
     ops.push({
       ns: LOG_NAMESPACE.entry,
-      key: entryKey(segment.text, entry.seq),
+      key: getEntryStoreKey(segment.text, entry.seq),
       value: Buffer.concat([hash, bytes]),
     });
     segment.chain = { seq: entry.seq, hash, time: entry.time };
     segment.bytes += bytes.byteLength;
-    const stamp = stampOf(entry);
+    const stamp = getWriteStamp(entry);
     // Only entries from other nodes can contain blob ids in fields that this version does not know.
     if (head !== undefined) needs.read(entry);
-    for (const patch of patchesOf(entry.type, deepFreeze(entry.payload))) {
+    for (const patch of entryToPatches(entry.type, deepFreeze(entry.payload))) {
       needs.willApply(patch);
       const before = state.view.storedOf(patch.kind, patch.id);
       const record = state.view.apply(patch, stamp, applied);
@@ -124,39 +130,39 @@ export function stage(
   }
   if (head !== undefined) ops.push(...storeHead(segment, head));
   for (const { before, record } of changed.values()) {
-    ops.push(putRecord(state.account, record), ...shareableOps(state.account, before, record));
+    ops.push(createRecordPutOp(state.account, record), ...createSharingIndexOps(state.account, before, record));
   }
-  countChanges(state, changed.values(), head === undefined);
+  updateAccountTotals(state, changed.values(), head === undefined);
   const { ops: rows, needed } = needs.ops(applied);
-  ops.push(...newsOfView(state));
-  ops.push(...rows, putPosition(segment), putState(state, applied));
+  ops.push(...takeIndexUpdateOps(state));
+  ops.push(...rows, putPosition(segment), createAccountStateOp(state, applied));
   return { ops, needed };
 }
 
-/** Returns the store operations for the view's pending index changes. Commit them with `WorkingMemory.commit`. */
-export function newsOfView(state: AccountState): StoreOp[] {
-  const { ops, last } = newsOps(state.account, state.view.takeNews(), state.lastOutlines);
+/** Returns the store operations for the view's pending index changes. Commit them with `AccountStateManager.commit`. */
+export function takeIndexUpdateOps(state: AccountState): StoreOp[] {
+  const { ops, last } = createIndexUpdateOps(state.account, state.view.takeNews(), state.lastOutlines);
   state.lastOutlines = last;
   return ops;
 }
 
-export function putState({ account, clock, tally, view }: AccountState, applied: number): StoreOp {
-  return putAccount(account, clock.last, applied, tally, view.shownTimes.substitute);
+export function createAccountStateOp({ account, clock, tally, view }: AccountState, applied: number): StoreOp {
+  return createAccountRowOp(account, clock.last, applied, tally, view.shownTimes.substitute);
 }
 
-export function putAccount(
+export function createAccountRowOp(
   account: string,
   clock: HybridTime,
   applied: number,
-  tally?: Tally,
+  tally?: AccountTotals,
   substitute?: number,
 ): StoreOp {
   const row: AccountRow = { reducer: REDUCER_VERSION, clock, applied, outlines: 1, tally, substitute };
-  return putJson(LOG_NAMESPACE.account, account, row);
+  return createJsonPutOp(LOG_NAMESPACE.account, account, row);
 }
 
 function putPosition(segment: SegmentState): StoreOp {
-  const row: PositionRow = {
+  const row: SegmentPositionRow = {
     seq: segment.chain.seq,
     hash: toHex(segment.chain.hash),
     time: segment.chain.time,
@@ -164,17 +170,17 @@ function putPosition(segment: SegmentState): StoreOp {
     ...(segment.head ? { head: segment.head } : {}),
     ...(segment.checkpoint ? { checkpoint: segment.checkpoint } : {}),
   };
-  return putJson(LOG_NAMESPACE.position, segment.text, row);
+  return createJsonPutOp(LOG_NAMESPACE.position, segment.text, row);
 }
 
 function storeHead(segment: SegmentState, token: string): StoreOp[] {
   const { seq } = segment.chain;
-  const ops: StoreOp[] = [{ ns: LOG_NAMESPACE.head, key: entryKey(segment.text, seq), value: token }];
+  const ops: StoreOp[] = [{ ns: LOG_NAMESPACE.head, key: getEntryStoreKey(segment.text, seq), value: token }];
   const before = segment.head;
   if (before && before.seq !== seq) {
     const kept = segment.checkpoint ?? { seq: 0, bytes: 0 };
-    if (segment.bytes - kept.bytes <= HEAD_SPACING_BYTES && seq - kept.seq <= HEAD_SPACING_ENTRIES) {
-      ops.push({ ns: LOG_NAMESPACE.head, key: entryKey(segment.text, before.seq), delete: true });
+    if (segment.bytes - kept.bytes <= SIGNED_HEAD_SPACING_BYTES && seq - kept.seq <= HEAD_SPACING_ENTRIES) {
+      ops.push({ ns: LOG_NAMESPACE.head, key: getEntryStoreKey(segment.text, before.seq), delete: true });
     } else segment.checkpoint = before;
   }
   segment.head = { seq, bytes: segment.bytes };

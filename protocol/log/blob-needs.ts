@@ -4,20 +4,20 @@
  * Any blob id in an entry type or field from a newer version counts as referenced, until a version that understands it
  * rebuilds the account.
  */
-import { definitionOf } from '../account/entries.js';
-import type { Entry } from '../account/entry.js';
-import type { Folded, MadeFiles } from '../account/kind.js';
-import { kindOf } from '../account/kinds.js';
-import type { Patch } from '../account/patch.js';
+import { getEntryDefinition } from '../account/entries.js';
+import type { AccountLogEntry } from '../account/entry.js';
+import type { BaseRecord, JobOutputFiles } from '../account/kind.js';
+import { getRecordKind } from '../account/kinds.js';
+import type { RecordPatch } from '../account/patch.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { REDUCER_VERSION } from './fold.js';
-import { asFarAsKnown } from './merge.js';
-import { below, LOG_NAMESPACE } from './namespaces.js';
-import type { Refolding } from './refolding.js';
-import type { FoldedView } from './view.js';
+import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import { toPartialPlainRecord } from './merge.js';
+import { keyRangeUnder, LOG_NAMESPACE } from './namespaces.js';
+import { REDUCER_VERSION } from './reduce.js';
+import type { MaterialisedAccountView } from './view.js';
 
-export interface BlobUse {
+export interface BlobReferenceInfo {
   /** The accounts with a record that references the blob. */
   neededBy: ReadonlySet<string>;
   /** When the last locally known reference was removed, in Unix milliseconds. Undefined if none was removed. */
@@ -32,22 +32,22 @@ const UNPARSED_KIND = 'unread';
 type BlobIdSet = ReadonlySet<string>;
 
 /** Computes how a batch of patches changes an account's blob references. Create it before applying the first patch. */
-export class NeedChanges {
+export class BlobReferenceDiff {
   /** The blobs that each affected record referenced before the change, keyed by `kind/id`. */
   private readonly before = new Map<string, BlobIdSet>();
   private readonly unread = new Set<string>();
 
-  constructor(private readonly view: FoldedView) {}
+  constructor(private readonly view: MaterialisedAccountView) {}
 
   /** Captures the current references of the records that a patch affects. Call before applying the patch. */
-  willApply(patch: Patch): void {
+  willApply(patch: RecordPatch): void {
     for (const name of getAffectedRecords(this.view, patch)) {
       if (!this.before.has(name)) this.before.set(name, getRecordBlobs(this.view, name));
     }
   }
 
-  read(entry: Pick<Entry, 'type' | 'payload'>): void {
-    for (const blob of unreadBlobs(entry)) this.unread.add(blob);
+  read(entry: Pick<AccountLogEntry, 'type' | 'payload'>): void {
+    for (const blob of findBlobsInUnknownFields(entry)) this.unread.add(blob);
   }
 
   /** Returns the index updates and the newly referenced blobs. Call after applying the last patch. */
@@ -70,7 +70,12 @@ export class NeedChanges {
 }
 
 /** Returns all blob reference rows of a rebuilt account. `before` is the view that the other version produced. */
-export function needRows(before: FoldedView, after: FoldedView, unread: Iterable<string>, at: number): StoreOp[] {
+export function rebuildBlobReferenceRows(
+  before: MaterialisedAccountView,
+  after: MaterialisedAccountView,
+  unread: Iterable<string>,
+  at: number,
+): StoreOp[] {
   const ops: StoreOp[] = [];
   const all = getAllRecordBlobs(after);
   for (const [name, needs] of getAllRecordBlobs(before)) {
@@ -82,20 +87,22 @@ export function needRows(before: FoldedView, after: FoldedView, unread: Iterable
 }
 
 /** Queries the index of blob references. */
-export class BlobNeeds {
+export class BlobReferenceIndex {
   private readonly listeners = new Listeners<readonly string[]>();
 
-  constructor(private readonly deps: { store: Pick<Store, 'iterate'>; refolding: Pick<Refolding, 'whenSaved'> }) {}
+  constructor(
+    private readonly deps: { store: Pick<Store, 'iterate'>; refolding: Pick<OutdatedAccountRebuilder, 'whenSaved'> },
+  ) {}
 
   /**
    * Returns which accounts reference a blob, and when the last reference was removed.
    * @throws `log/not-folded`
    */
-  async of(blob: string): Promise<BlobUse> {
+  async of(blob: string): Promise<BlobReferenceInfo> {
     await this.deps.refolding.whenSaved();
     const neededBy = new Set<string>();
     let endedAt: number | undefined;
-    for await (const [key, value] of this.deps.store.iterate(LOG_NAMESPACE.blob, below(blob))) {
+    for await (const [key, value] of this.deps.store.iterate(LOG_NAMESPACE.blob, keyRangeUnder(blob))) {
       const [, account = '', kind, id] = key.split('/');
       // Skip another version's placeholder rows: the rebuild has replaced them with current ones.
       if (kind === UNPARSED_KIND && id !== String(REDUCER_VERSION)) continue;
@@ -136,19 +143,19 @@ export class BlobNeeds {
 }
 
 /** Returns the blob ids in those parts of an entry that this version's schemas do not recognise. */
-export function unreadBlobs({ type, payload }: Pick<Entry, 'type' | 'payload'>): string[] {
+export function findBlobsInUnknownFields({ type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>): string[] {
   const named = blobsIn(payload);
   if (named.size === 0) return [];
-  const parsed = definitionOf(type)?.schema.safeParse(payload);
+  const parsed = getEntryDefinition(type)?.schema.safeParse(payload);
   const read = parsed?.success ? blobsIn(parsed.data) : new Set();
   return [...named].filter((blob) => !read.has(blob));
 }
 
 function blobsIn(value: unknown): Set<string> {
-  return blobIdsIn(JSON.stringify(value));
+  return extractBlobIds(JSON.stringify(value));
 }
 
-export function blobIdsIn(text: string): Set<string> {
+export function extractBlobIds(text: string): Set<string> {
   return new Set(text.match(BLOB_IDS));
 }
 
@@ -164,27 +171,30 @@ function unreadRow(account: string, blob: string): StoreOp {
 /**
  * Returns the records whose blob references a patch may change. A job outcome also affects the job's output datasets.
  */
-function getAffectedRecords(view: FoldedView, { kind, id, creates, once, best, keys }: Patch): string[] {
+function getAffectedRecords(
+  view: MaterialisedAccountView,
+  { kind, id, creates, once, best, keys }: RecordPatch,
+): string[] {
   const mayMatter = creates || once !== undefined || best !== undefined || keys?.keptResults !== undefined;
-  if (!mayMatter || kindOf(kind)?.needs === undefined) return [];
+  if (!mayMatter || getRecordKind(kind)?.needs === undefined) return [];
   const outputs = kind === 'job' && best !== undefined ? view.madeBy(id) : [];
   return [`${kind}/${id}`, ...outputs.map((dataset) => `dataset/${dataset}`)];
 }
 
-function getRecordBlobs(view: FoldedView, name: string): BlobIdSet {
+function getRecordBlobs(view: MaterialisedAccountView, name: string): BlobIdSet {
   const [kind, id] = name.split('/') as [string, string];
   const record = view.storedOf(kind, id);
   if (record === undefined) return new Set();
-  const outcomeOf = (job: string) => view.storedOf('job', job)?.best.outcome?.value as MadeFiles | undefined;
-  const needs = kindOf(kind)?.needs?.(asFarAsKnown(record) as Partial<Folded>, outcomeOf) ?? [];
+  const outcomeOf = (job: string) => view.storedOf('job', job)?.best.outcome?.value as JobOutputFiles | undefined;
+  const needs = getRecordKind(kind)?.needs?.(toPartialPlainRecord(record) as Partial<BaseRecord>, outcomeOf) ?? [];
   // Ignore malformed blob ids, which only a faulty node writes and no blob can have.
   return new Set(needs.map(({ blob }) => blob).filter((blob) => BLOB_ID.test(blob)));
 }
 
-function getAllRecordBlobs(view: FoldedView): Map<string, BlobIdSet> {
+function getAllRecordBlobs(view: MaterialisedAccountView): Map<string, BlobIdSet> {
   const all = new Map<string, BlobIdSet>();
   for (const { kind, id } of view.stored()) {
-    if (kindOf(kind)?.needs) all.set(`${kind}/${id}`, getRecordBlobs(view, `${kind}/${id}`));
+    if (getRecordKind(kind)?.needs) all.set(`${kind}/${id}`, getRecordBlobs(view, `${kind}/${id}`));
   }
   return all;
 }

@@ -2,7 +2,7 @@
  * Issues the monotonic millisecond timestamps that are shown as `update_time`. A client polls with the last timestamp
  * it saw, so each later change needs a higher one. Changes get distinct timestamps until these lead the clock by
  * `OWN_LEAD_MS`. After that, changes in the same millisecond share one, unless a poll has seen it
- * (docs/decisions/053-limits-at-the-doors.md).
+ * (docs/design/decisions/053-limits-at-the-doors.md).
  * A timestamp from a faster clock is adopted, or a client that saw it would miss changes until this clock caught up.
  * The lead is then measured from that timestamp.
  * Timestamps go back only if they lead by more than `REWIND_AFTER_MS`, which means that the clock was corrected.
@@ -16,14 +16,14 @@ const OWN_LEAD_MS = 300;
  * Maximum lead of change timestamps over the clock. Under half a second, because a new home node adds its lead to that
  * of the former one.
  */
-export const LEAD_MAX_MS = 480;
+export const TIMESTAMP_LEAD_MS_MAX = 480;
 /**
  * Timestamps are reset if they lead the clock by more than this. A smaller lead is left to expire, so as not to disturb
  * scripts that filter by time.
  */
 const REWIND_AFTER_MS = 90 * 60_000;
 
-export class ChangeTimes {
+export class ChangeTimestampSource {
   private last = 0;
   /** The highest timestamp adopted from another writer or from the store. */
   private followed = 0;
@@ -67,7 +67,7 @@ export class ChangeTimes {
   tell(time: number): number {
     if (time < this.last || this.isReported) return time;
     const now = this.now();
-    if (now === this.increasedAt && this.last >= Math.max(now, this.followed) + LEAD_MAX_MS) return time - 1;
+    if (now === this.increasedAt && this.last >= Math.max(now, this.followed) + TIMESTAMP_LEAD_MS_MAX) return time - 1;
     this.isReported = true;
     return time;
   }
@@ -76,7 +76,7 @@ export class ChangeTimes {
     const now = Math.floor(this.deps.clock.now());
     if (this.last > now + REWIND_AFTER_MS) {
       // Stay above the changes made just before the clock went wrong, which may have been ahead of it.
-      this.last = now + LEAD_MAX_MS;
+      this.last = now + TIMESTAMP_LEAD_MS_MAX;
       this.followed = this.last;
       this.isReported = true;
       this.deps.onRewind?.(now);

@@ -1,7 +1,7 @@
 /** Errors of the account log. */
 import { defineErrors } from '../runtime/errors.js';
 
-export const logErrors = defineErrors('log', {
+export const accountLogErrors = defineErrors('log', {
   'not-home': {
     kind: 'unavailable',
     say: 'Account {account} cannot be changed here, because this node is not its current home node.',

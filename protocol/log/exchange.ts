@@ -1,35 +1,35 @@
 /**
  * `/galaxy/log/1` transfers log entries. A node pushes its journal to its log partners and the repository, and a new
  * home node pulls the account's log from holders. The receiving log verifies entries (account-log.ts), so this file
- * handles only transport, limits and authorisation. See docs/protocol/log.md.
+ * handles only transport, limits and authorisation. See docs/design/protocol/log.md.
  */
 
 import { z } from 'zod';
-import { type SegmentKey, segmentKeyText } from '../account/entry.js';
-import { type Clock, nextTurn } from '../runtime/clock.js';
+import { formatSegmentKey, type SegmentKey } from '../account/entry.js';
+import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Host } from '../runtime/p2p/host.js';
 import type { Store } from '../runtime/store/store.js';
-import { Turns } from '../runtime/waiting/turns.js';
+import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { isInstitutionLog } from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
-import { LIMITS } from '../wire/limits.js';
-import { answer, call, defineCall, serveCalls } from '../wire/rpc.js';
+import { PROTOCOL_LIMITS } from '../wire/limits.js';
+import { callPeer, defineCall, defineRpcHandler, serveCalls } from '../wire/rpc.js';
 import type { AccountLog } from './account-log.js';
-import { logErrors } from './errors.js';
+import { accountLogErrors } from './errors.js';
 import { parseSegmentKey } from './namespaces.js';
 import {
-  RUN_ENTRIES_MAX,
-  type SegmentRun,
+  ENTRY_BATCH_LENGTH_MAX,
+  type SegmentEntryBatch,
   segmentKeySchema,
   TOKEN_LENGTH_MAX,
-  type Vector,
-  vectorSchema,
+  type VersionVector,
+  versionVectorSchema,
 } from './segment.js';
-import { RUNS_MAX, shortRuns } from './short-runs.js';
+import { ENTRY_BATCHES_PER_MESSAGE_MAX, splitEntryBatches } from './short-runs.js';
 
-export const exchangeErrors = defineErrors('exchange', {
+export const logExchangeErrors = defineErrors('exchange', {
   'not-allowed': {
     kind: 'forbidden',
     say: 'Access to this account log was denied: {reason}.',
@@ -54,15 +54,15 @@ export const exchangeErrors = defineErrors('exchange', {
 
 const protocol = 'log';
 
-export { RUNS_MAX };
+export { ENTRY_BATCHES_PER_MESSAGE_MAX };
 
 /** Maximum concurrent origin checks. Each may query the directory, so this equals the directory's stream limit. */
-const ORIGIN_CHECK_CONCURRENCY = LIMITS.directory.outboundStreamsMax;
+const ORIGIN_CHECK_CONCURRENCY = PROTOCOL_LIMITS.directory.outboundStreamsMax;
 /** Entries processed per event loop turn. Verifying and applying them takes about 20 ms. */
 const ENTRIES_PER_TURN = 100;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** A base64 string. The syntax is not checked, because invalid input fails the hash chain verification. */
-const base64 = z.string().max(LIMITS.log.messageBytesMax);
+const base64 = z.string().max(PROTOCOL_LIMITS.log.messageBytesMax);
 const accountId = z.string().regex(/^[0-9a-f]{16}$/);
 const writerId = z.string().regex(/^[0-9a-f]{16}$/);
 const storeId = z.string().regex(/^[0-9a-f]{32}$/);
@@ -71,13 +71,13 @@ const position = z.number().int().nonnegative();
 const wireRun = z.object({
   key: segmentKeySchema,
   lease: z.string().min(1).max(TOKEN_LENGTH_MAX),
-  base: vectorSchema,
+  base: versionVectorSchema,
   from: z.number().int().positive(),
-  entries: z.array(base64).max(RUN_ENTRIES_MAX),
+  entries: z.array(base64).max(ENTRY_BATCH_LENGTH_MAX),
   head: z.string().min(1).max(TOKEN_LENGTH_MAX),
 });
 
-export const logCalls = {
+export const accountLogRpcCalls = {
   /** Stores the entries at positions `after` < p ≤ `through` of the caller's journal. Responds after the fsync. */
   push: defineCall({
     protocol,
@@ -86,7 +86,7 @@ export const logCalls = {
       writer: writerId,
       after: position,
       through: position,
-      runs: z.array(wireRun).max(RUNS_MAX),
+      runs: z.array(wireRun).max(ENTRY_BATCHES_PER_MESSAGE_MAX),
       /** The number of journal positions that have no entry because their account was erased. */
       erased: position.optional(),
     }),
@@ -103,7 +103,7 @@ export const logCalls = {
   offer: defineCall({
     protocol,
     name: 'offer',
-    request: z.object({ runs: z.array(wireRun).max(RUNS_MAX) }),
+    request: z.object({ runs: z.array(wireRun).max(ENTRY_BATCHES_PER_MESSAGE_MAX) }),
     response: z.object({ storeId }),
   }),
   /** Returns the peer's version vector for an account. */
@@ -111,14 +111,14 @@ export const logCalls = {
     protocol,
     name: 'vector',
     request: z.object({ account: accountId }),
-    response: z.object({ vector: vectorSchema, storeId }),
+    response: z.object({ vector: versionVectorSchema, storeId }),
   }),
   /** Reads entries of a segment. With `short`, they may be split into several batches: `run`, followed by `more`. */
   read: defineCall({
     protocol,
     name: 'read',
     request: z.object({ key: segmentKeySchema, from: z.number().int().positive(), short: z.boolean().optional() }),
-    response: z.object({ run: wireRun, more: z.array(wireRun).max(RUNS_MAX).optional() }),
+    response: z.object({ run: wireRun, more: z.array(wireRun).max(ENTRY_BATCHES_PER_MESSAGE_MAX).optional() }),
   }),
   /** Lists the accounts whose logs the peer stores, in id order. Used by a repository that has lost its data. */
   accounts: defineCall({
@@ -130,7 +130,7 @@ export const logCalls = {
 } as const;
 
 /** Maximum entry bytes per read response. Leaves space for base64 overhead and for the lease, base and head. */
-export const READ_BYTES_MAX = LIMITS.log.messageBytesMax / 4;
+export const LOG_READ_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 4;
 
 const NS_FOLLOWED = 'log.followed';
 
@@ -161,7 +161,7 @@ export interface LogExchangePolicy {
 }
 
 /** Serves `/galaxy/log/1`. Each sender's journal position is saved only after the corresponding entries. */
-export async function serveLog(deps: {
+export async function serveAccountLogProtocol(deps: {
   host: Pick<Host, 'handle'>;
   log: AccountLog;
   store: Pick<Store, 'get' | 'commit'>;
@@ -171,15 +171,15 @@ export async function serveLog(deps: {
   policy: LogExchangePolicy;
 }): Promise<void> {
   const { log, store, policy } = deps;
-  const pushing = new Turns();
+  const pushing = new KeyedMutex();
   const readPosition = async (peer: string, writer: string): Promise<number> => {
     const bytes = await store.get(NS_FOLLOWED, `${peer}/${writer}`);
     return bytes === undefined ? 0 : position.parse(JSON.parse(Buffer.from(bytes).toString('utf8')));
   };
   const receiveRuns = async (peer: string, runs: z.output<typeof wireRun>[], offered?: readonly string[]) => {
     const reason = policy.mayPush(peer, offered);
-    if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
-    const origins = [...new Map(runs.map((run) => [`${segmentKeyText(run.key)} ${run.lease}`, run])).values()];
+    if (reason !== undefined) throw logExchangeErrors('not-allowed', { reason });
+    const origins = [...new Map(runs.map((run) => [`${formatSegmentKey(run.key)} ${run.lease}`, run])).values()];
     for (let first = 0; first < origins.length; first += ORIGIN_CHECK_CONCURRENCY) {
       const batch = origins.slice(first, first + ORIGIN_CHECK_CONCURRENCY);
       await Promise.all(batch.map((run) => checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))));
@@ -188,7 +188,7 @@ export async function serveLog(deps: {
     // continue.
     const slices = [];
     for (const slice of splitIntoBatches(runs)) {
-      if (slices.length > 0) await nextTurn();
+      if (slices.length > 0) await yieldToEventLoop();
       slices.push(Promise.allSettled(slice.map((run) => log.receive(fromWire(run)))));
     }
     const failed = (await Promise.all(slices)).flat().find((result) => result.status === 'rejected');
@@ -196,14 +196,14 @@ export async function serveLog(deps: {
   };
   await serveCalls({ host: deps.host, clock: deps.clock, log: deps.logger }, protocol, [
     // Serialise pushes per writer, because a push that the sender timed out and repeated may still be committing.
-    answer(logCalls.push, ({ writer, after, through, runs, erased = 0 }, { peer }) =>
+    defineRpcHandler(accountLogRpcCalls.push, ({ writer, after, through, runs, erased = 0 }, { peer }) =>
       pushing.take(`${peer}/${writer}`, async () => {
         const stored = await readPosition(peer, writer);
         // The sender assumes more entries than this holder has. Return the actual position, so that it resends from
         // there.
         if (after > stored) return { position: stored, storeId: deps.storeId };
         const problem = findPushProblem({ writer, after, through, runs, erased });
-        if (problem !== undefined) throw exchangeErrors('incomplete', { writer, reason: problem });
+        if (problem !== undefined) throw logExchangeErrors('incomplete', { writer, reason: problem });
         await receiveRuns(peer, runs);
         if (through > stored) {
           await store.commit([{ ns: NS_FOLLOWED, key: `${peer}/${writer}`, value: JSON.stringify(through) }]);
@@ -211,30 +211,30 @@ export async function serveLog(deps: {
         return { position: Math.max(stored, through), storeId: deps.storeId };
       }),
     ),
-    answer(logCalls.position, async ({ writer }, { peer }) => ({
+    defineRpcHandler(accountLogRpcCalls.position, async ({ writer }, { peer }) => ({
       position: await readPosition(peer, writer),
       storeId: deps.storeId,
     })),
-    answer(logCalls.offer, async ({ runs }, { peer }) => {
+    defineRpcHandler(accountLogRpcCalls.offer, async ({ runs }, { peer }) => {
       const accounts = runs.map(({ key }) => key.account);
       await receiveRuns(peer, runs, accounts);
       return { storeId: deps.storeId };
     }),
-    answer(logCalls.vector, async ({ account }, { peer }) => {
+    defineRpcHandler(accountLogRpcCalls.vector, async ({ account }, { peer }) => {
       const reason = policy.mayRead(peer, account);
       const mayCompare = () => policy.mayCompare !== undefined && policy.mayCompare(peer, account) === undefined;
-      if (reason !== undefined && !mayCompare()) throw exchangeErrors('not-allowed', { reason });
+      if (reason !== undefined && !mayCompare()) throw logExchangeErrors('not-allowed', { reason });
       return { vector: await log.vector(account), storeId: deps.storeId };
     }),
-    answer(logCalls.read, async ({ key, from, short }, { peer }) => {
+    defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer }) => {
       await policy.requirePlace?.(peer, key.account);
       assertAllowed(policy.mayRead(peer, key.account));
-      const run = await log.read(key, from, READ_BYTES_MAX);
-      if (run === undefined || run.entries.length === 0) throw exchangeErrors('not-held');
-      const [first = run, ...more] = short ? await shortRuns(log, [run]) : [];
+      const run = await log.read(key, from, LOG_READ_BYTES_MAX);
+      if (run === undefined || run.entries.length === 0) throw logExchangeErrors('not-held');
+      const [first = run, ...more] = short ? await splitEntryBatches(log, [run]) : [];
       return { run: toWire(first), ...(more.length > 0 && { more: more.map(toWire) }) };
     }),
-    answer(logCalls.accounts, async ({ after = '' }, { peer }) => {
+    defineRpcHandler(accountLogRpcCalls.accounts, async ({ after = '' }, { peer }) => {
       assertAllowed(policy.mayList === undefined ? 'this node does not list its accounts' : policy.mayList(peer));
       const accounts: string[] = [];
       for await (const account of log.accounts(after)) {
@@ -247,14 +247,14 @@ export async function serveLog(deps: {
 }
 
 /** The result of sending an account's log to a holder. */
-export interface Offered {
+export interface LogOfferResult {
   storeId: string;
   /** The number of entries sent; 0 if the holder was up to date. */
   entries: number;
 }
 
 /** The client side of `/galaxy/log/1`. */
-export class LogExchange {
+export class LogExchangeClient {
   constructor(
     private readonly deps: {
       host: Pick<Host, 'openStream'>;
@@ -268,26 +268,30 @@ export class LogExchange {
 
   async push(
     peer: string,
-    push: { writer: string; after: number; through: number; runs: SegmentRun[]; erased?: number },
+    push: { writer: string; after: number; through: number; runs: SegmentEntryBatch[]; erased?: number },
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string }> {
-    const runs = await shortRuns(this.deps.log, push.runs);
-    return call(this.deps.host, peer, logCalls.push, { ...push, runs: runs.map(toWire) }, signal);
+    const runs = await splitEntryBatches(this.deps.log, push.runs);
+    return callPeer(this.deps.host, peer, accountLogRpcCalls.push, { ...push, runs: runs.map(toWire) }, signal);
   }
 
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }> {
-    return call(this.deps.host, peer, logCalls.position, { writer }, signal);
+    return callPeer(this.deps.host, peer, accountLogRpcCalls.position, { writer }, signal);
   }
 
   /**
    * Requests a peer's version vector for an account.
    * @throws `exchange/not-allowed`, `exchange/wrong-answer`
    */
-  async vector(peer: string, account: string, signal: AbortSignal): Promise<{ vector: Vector; storeId: string }> {
-    const response = await call(this.deps.host, peer, logCalls.vector, { account }, signal);
+  async vector(
+    peer: string,
+    account: string,
+    signal: AbortSignal,
+  ): Promise<{ vector: VersionVector; storeId: string }> {
+    const response = await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, { account }, signal);
     const foreign = Object.keys(response.vector).find((name) => !name.startsWith(`${account}/`));
     if (foreign !== undefined) {
-      throw exchangeErrors('wrong-answer', { account, reason: `it includes segment ${foreign} of another account` });
+      throw logExchangeErrors('wrong-answer', { account, reason: `it includes segment ${foreign} of another account` });
     }
     return response;
   }
@@ -299,7 +303,13 @@ export class LogExchange {
   async *accounts(peer: string, signal: AbortSignal): AsyncGenerator<string, void, undefined> {
     let after: string | undefined;
     do {
-      const page = await call(this.deps.host, peer, logCalls.accounts, { ...(after && { after }) }, signal);
+      const page = await callPeer(
+        this.deps.host,
+        peer,
+        accountLogRpcCalls.accounts,
+        { ...(after && { after }) },
+        signal,
+      );
       yield* page.accounts;
       const last = page.accounts.at(-1);
       // Stop unless the cursor advances, so that a faulty peer cannot cause an endless loop.
@@ -316,7 +326,7 @@ export class LogExchange {
     peer: string,
     account: string,
     signal: AbortSignal,
-    onVector: (theirs: Vector) => void = () => {},
+    onVector: (theirs: VersionVector) => void = () => {},
   ): Promise<number> {
     const { vector: theirs } = await this.vector(peer, account, signal);
     onVector(theirs);
@@ -330,7 +340,7 @@ export class LogExchange {
         try {
           const seq = await this.pullRun(peer, requireSegmentKey(name), have + 1, signal);
           if (seq <= have)
-            throw exchangeErrors('wrong-answer', { account, reason: `it has no new entries of ${name}` });
+            throw logExchangeErrors('wrong-answer', { account, reason: `it has no new entries of ${name}` });
           entries += seq - have;
           have = seq;
         } catch (error) {
@@ -345,26 +355,32 @@ export class LogExchange {
   }
 
   private async pullRun(peer: string, key: SegmentKey, from: number, signal: AbortSignal): Promise<number> {
-    const { run, more = [] } = await call(this.deps.host, peer, logCalls.read, { key, from, short: true }, signal);
-    const name = segmentKeyText(key);
-    const other = [run, ...more].find((one) => segmentKeyText(one.key) !== name);
+    const { run, more = [] } = await callPeer(
+      this.deps.host,
+      peer,
+      accountLogRpcCalls.read,
+      { key, from, short: true },
+      signal,
+    );
+    const name = formatSegmentKey(key);
+    const other = [run, ...more].find((one) => formatSegmentKey(one.key) !== name);
     if (other !== undefined) {
-      const reason = `requested ${name} but received ${segmentKeyText(other.key)}`;
-      throw exchangeErrors('wrong-answer', { account: key.account, reason });
+      const reason = `requested ${name} but received ${formatSegmentKey(other.key)}`;
+      throw logExchangeErrors('wrong-answer', { account: key.account, reason });
     }
     const { mayStore, log } = this.deps;
     // Checking the first batch suffices, because `receive` rejects later ones with a different lease.
     if (mayStore !== undefined) await checkOrigin(log, run, mayStore);
     let position = await log.receive(fromWire(run));
     for (const next of more) {
-      await nextTurn();
+      await yieldToEventLoop();
       position = await log.receive(fromWire(next));
     }
     return position.seq;
   }
 
   /** Sends a holder all entries of the account that it is missing. */
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<Offered> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogOfferResult> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
     let entries = 0;
@@ -372,10 +388,10 @@ export class LogExchange {
       const wanted = ours[name]?.seq ?? 0;
       let have = theirs[name]?.seq ?? 0;
       while (have < wanted) {
-        const run = await this.deps.log.read(requireSegmentKey(name), have + 1, READ_BYTES_MAX);
+        const run = await this.deps.log.read(requireSegmentKey(name), have + 1, LOG_READ_BYTES_MAX);
         if (run === undefined || run.entries.length === 0) break;
-        const runs = await shortRuns(this.deps.log, [run]);
-        await call(this.deps.host, peer, logCalls.offer, { runs: runs.map(toWire) }, signal);
+        const runs = await splitEntryBatches(this.deps.log, [run]);
+        await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: runs.map(toWire) }, signal);
         entries += run.entries.length;
         have = run.from + run.entries.length - 1;
       }
@@ -396,14 +412,14 @@ async function checkOrigin(
 ): Promise<void> {
   // An institution log needs no origin check, because its lease proves who may write.
   if (key.epoch !== 0 || isInstitutionLog(key.account)) return;
-  const segment = segmentKeyText(key);
+  const segment = formatSegmentKey(key);
   const { node } = checkLease(lease, { coordinator: undefined });
   const reason = await mayStore({ account: key.account, node }).catch(async (error: unknown) => {
     const isUnavailable = isDomainError(error) && error.kind === 'unavailable';
     if (isUnavailable && (await log.vector(key.account))[segment] !== undefined) return undefined;
     throw error;
   });
-  if (reason !== undefined) throw logErrors('untrusted', { segment, reason });
+  if (reason !== undefined) throw accountLogErrors('untrusted', { segment, reason });
 }
 
 /**
@@ -443,7 +459,7 @@ function* splitIntoBatches<Run extends { entries: readonly unknown[] }>(runs: re
 }
 
 function assertAllowed(reason: string | undefined): void {
-  if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
+  if (reason !== undefined) throw logExchangeErrors('not-allowed', { reason });
 }
 
 /** Whether the error rejects only one segment, so that the others can still be pulled. */
@@ -451,15 +467,15 @@ function isSegmentRejection(error: unknown): boolean {
   return isDomainError(error) && /^(log|exchange)\//.test(error.code) && error.code !== 'log/stopped';
 }
 
-function toWire(run: SegmentRun): z.input<typeof wireRun> {
+function toWire(run: SegmentEntryBatch): z.input<typeof wireRun> {
   return { ...run, entries: run.entries.map((bytes) => Buffer.from(bytes).toString('base64')) };
 }
 
-function fromWire(run: z.output<typeof wireRun>): SegmentRun {
+function fromWire(run: z.output<typeof wireRun>): SegmentEntryBatch {
   return { ...run, entries: run.entries.map((text) => new Uint8Array(Buffer.from(text, 'base64'))) };
 }
 
-/** The inverse of `segmentKeyText`; the vector's schema has checked the shape. */
+/** The inverse of `formatSegmentKey`; the vector's schema has checked the shape. */
 function requireSegmentKey(name: string): SegmentKey {
   const key = parseSegmentKey(name);
   if (key === undefined) throw new Error(`${name} is not a segment key`);

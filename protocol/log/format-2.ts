@@ -3,30 +3,30 @@
  * indexes of owners, shared items and blob references.
  */
 import { describeError, isDomainError } from '../runtime/errors.js';
-import type { Step } from '../runtime/store/migrations/migration.js';
-import { STORE } from '../runtime/store/migrations/store-format.js';
+import type { MigrationStep } from '../runtime/store/migrations/migration.js';
+import { STORE_FOLDER_NAME } from '../runtime/store/migrations/store-format.js';
 import { readJson, type Store, type StoreOp } from '../runtime/store/store.js';
 import { checkLease } from '../trust/lease.js';
 import { loadAccount } from './account-loader.js';
-import { REDUCER_VERSION } from './fold.js';
 import { LOG_NAMESPACE } from './namespaces.js';
-import { accountRow, putJson, RowReader, segmentRow } from './rows.js';
+import { REDUCER_VERSION } from './reduce.js';
+import { accountRowSchema, createJsonPutOp, LogRowReader, segmentRowSchema } from './rows.js';
 
 const BATCH_ROWS = 4096;
 /** A reducer version that no release uses, which forces every release to rebuild the account. */
 const NEEDS_REBUILD = 0;
 
-export const indexAccounts: Step = {
+export const indexAccounts: MigrationStep = {
   doing: 'indexing the accounts',
   async run({ store, folder, clock, log, progress }) {
-    const rows = new RowReader({ folder: folder.file(STORE) });
+    const rows = new LogRowReader({ folder: folder.file(STORE_FOLDER_NAME) });
     let total = 0;
     for await (const _ of store.iterate(LOG_NAMESPACE.account)) total += 1;
     let done = 0;
     progress(done, total);
     for await (const [account, bytes] of store.iterate(LOG_NAMESPACE.account)) {
       try {
-        const { reducer, outlines } = rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
+        const { reducer, outlines } = rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
         const request = { account, generation: 0, check: false, save: true, applied: clock.now() };
         if (reducer !== REDUCER_VERSION || outlines !== 1) await loadAccount({ store, clock, rows }, request);
       } catch (error) {
@@ -44,7 +44,7 @@ export const indexAccounts: Step = {
  * Downgrade step that deletes the indexes. The older version would not maintain them, and a later upgrade would trust
  * stale rows.
  */
-export const dropAccountIndexes: Step = {
+export const dropAccountIndexes: MigrationStep = {
   doing: 'removing the account indexes',
   async run({ store, progress }) {
     const { account, outline, changed, owner, listed, blob } = LOG_NAMESPACE;
@@ -67,8 +67,8 @@ export const dropAccountIndexes: Step = {
 type Edit = (key: string, value: Uint8Array) => StoreOp | undefined;
 
 function markForRebuild(account: string, value: Uint8Array): StoreOp {
-  const { clock, applied } = accountRow.parse(readJson(value));
-  return putJson(LOG_NAMESPACE.account, account, { reducer: NEEDS_REBUILD, clock, applied });
+  const { clock, applied } = accountRowSchema.parse(readJson(value));
+  return createJsonPutOp(LOG_NAMESPACE.account, account, { reducer: NEEDS_REBUILD, clock, applied });
 }
 
 async function editAll(store: Store, ns: string, edit: Edit): Promise<void> {
@@ -85,9 +85,9 @@ async function editAll(store: Store, ns: string, edit: Edit): Promise<void> {
 /**
  * Returns the reasons why the logs prevent a downgrade to format 1, which rejects segments written by a temporary home.
  */
-export async function logObstacles(store: Pick<Store, 'iterate'>): Promise<string[]> {
+export async function findLogDowngradeBlockers(store: Pick<Store, 'iterate'>): Promise<string[]> {
   for await (const [, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
-    const { lease } = segmentRow.parse(readJson(bytes));
+    const { lease } = segmentRowSchema.parse(readJson(bytes));
     try {
       checkLease(lease, { coordinator: undefined });
     } catch (error) {

@@ -10,7 +10,7 @@ const WARN_EVERY_MS = 3600_000;
 /** Maximum number of nodes to warn about. If more are ahead, this machine's clock is probably behind. */
 const NODES_MAX = 16;
 
-export class FutureDates {
+export class FutureTimestampWarner {
   /** The monotonic time of the last warning about each node. */
   private readonly warned = new Map<string, number>();
 

@@ -4,27 +4,27 @@
  * Remote timestamps far in the future are adopted, because their entries are already accepted elsewhere. Rejecting one
  * would block its segment from becoming safe; ignoring it would make later edits of the same field lose. The harm is
  * limited: the clock is per account, only orders writes and is never displayed as a future time, and a node with a skew
- * above `CLOCK_SKEW_MAX_MS` cannot register. Only timestamps past `HYBRID_MS_MAX` (the year 6429) are rejected.
+ * above `CLOCK_SKEW_MAX_MS` cannot register. Only timestamps past `HYBRID_CLOCK_MS_MAX` (the year 6429) are rejected.
  */
 
 import type { HybridTime } from '../account/entry.js';
-import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
+import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { Clock } from '../runtime/clock.js';
 
 const COUNTER_MAX = 0xffff;
 /** The largest accepted millisecond value of a hybrid timestamp: half of the 48-bit range. */
-export const HYBRID_MS_MAX = 2 ** 47 - 1;
+export const HYBRID_CLOCK_MS_MAX = 2 ** 47 - 1;
 export const HYBRID_TIME_ZERO: HybridTime = '0000000000000000';
 
-export function hybridTime(ms: number, counter: number): HybridTime {
+export function formatHybridTime(ms: number, counter: number): HybridTime {
   return ms.toString(16).padStart(12, '0') + counter.toString(16).padStart(4, '0');
 }
 
-/** Parses a hybrid timestamp. Returns undefined if it is malformed or past `HYBRID_MS_MAX`. */
+/** Parses a hybrid timestamp. Returns undefined if it is malformed or past `HYBRID_CLOCK_MS_MAX`. */
 export function parseHybridTime(time: string): { ms: number; counter: number } | undefined {
   if (!/^[0-9a-f]{16}$/.test(time)) return undefined;
   const ms = Number.parseInt(time.slice(0, 12), 16);
-  return ms > HYBRID_MS_MAX ? undefined : { ms, counter: Number.parseInt(time.slice(12), 16) };
+  return ms > HYBRID_CLOCK_MS_MAX ? undefined : { ms, counter: Number.parseInt(time.slice(12), 16) };
 }
 
 export class HybridClock {
@@ -42,7 +42,7 @@ export class HybridClock {
 
   /** The highest timestamp issued or observed. */
   get last(): HybridTime {
-    return hybridTime(this.ms, this.counter);
+    return formatHybridTime(this.ms, this.counter);
   }
 
   get lastMs(): number {
@@ -52,7 +52,7 @@ export class HybridClock {
   /** Returns a timestamp above all issued or observed ones, even if the wall clock went back. */
   tick(): HybridTime {
     this.keepPace();
-    const now = Math.min(Math.max(0, Math.floor(this.deps.clock.now())), HYBRID_MS_MAX);
+    const now = Math.min(Math.max(0, Math.floor(this.deps.clock.now())), HYBRID_CLOCK_MS_MAX);
     if (now > this.ms) {
       this.ms = now;
       this.counter = 0;
@@ -77,8 +77,8 @@ export class HybridClock {
    */
   keepPace(): void {
     const now = this.deps.clock.now();
-    if (this.ms > now + WRONG_CLOCK_MS && now > this.pacedAt) {
-      this.ms = Math.min(this.ms + Math.floor(now / 2) - Math.floor(this.pacedAt / 2), HYBRID_MS_MAX);
+    if (this.ms > now + CLOCK_ERROR_THRESHOLD_MS && now > this.pacedAt) {
+      this.ms = Math.min(this.ms + Math.floor(now / 2) - Math.floor(this.pacedAt / 2), HYBRID_CLOCK_MS_MAX);
     }
     this.pacedAt = now;
   }

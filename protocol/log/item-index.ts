@@ -2,7 +2,7 @@
  * A lazily built index over datasets and collections. It can be built in batches while items change, so adding an item
  * twice, or removing one that was never added, must be harmless.
  */
-import type { Outline } from './outline.js';
+import type { RecordSummary } from './record-index.js';
 
 export type ItemKind = 'dataset' | 'collection';
 
@@ -12,8 +12,13 @@ export class ItemIndex<T> {
 
   /** `rest` must yield each item's current summary at the time of iteration. */
   constructor(
-    private readonly rest: Iterator<[ItemKind, Outline]>,
-    private readonly place: (index: Map<string, T>, kind: ItemKind, before: Outline | undefined, now: Outline) => void,
+    private readonly rest: Iterator<[ItemKind, RecordSummary]>,
+    private readonly place: (
+      index: Map<string, T>,
+      kind: ItemKind,
+      before: RecordSummary | undefined,
+      now: RecordSummary,
+    ) => void,
   ) {}
 
   whole(): Map<string, T> {
@@ -36,7 +41,7 @@ export class ItemIndex<T> {
     return true;
   }
 
-  change(kind: ItemKind, before: Outline | undefined, now: Outline): void {
+  change(kind: ItemKind, before: RecordSummary | undefined, now: RecordSummary): void {
     if (this.state !== 'unwanted') this.place(this.index, kind, before, now);
   }
 }

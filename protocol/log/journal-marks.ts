@@ -9,7 +9,7 @@ interface Mark {
   before: number;
 }
 
-export class JournalMarks {
+export class JournalTimeIndex {
   private marks: Mark[] = [];
   private end = 0;
 

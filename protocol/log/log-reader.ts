@@ -3,31 +3,38 @@
  * but then lost in a failed write would fork the segment.
  */
 
-import { type Entry, type SegmentKey, segmentKeyText, type WriterId } from '../account/entry.js';
-import { printable } from '../runtime/errors.js';
-import type { Range, Store } from '../runtime/store/store.js';
+import { type AccountLogEntry, formatSegmentKey, type SegmentKey, type WriterId } from '../account/entry.js';
+import { sanitiseForDisplay } from '../runtime/errors.js';
+import type { Store, StoreKeyRange } from '../runtime/store/store.js';
 import type { JournalItem } from './account-log.js';
-import { below, entryKey, LOG_NAMESPACE, numberKey } from './namespaces.js';
-import { journalRow, type PositionRow, positionRow, type RowReader, segmentRow, writerRow } from './rows.js';
+import { getEntryStoreKey, keyRangeUnder, LOG_NAMESPACE, toSortableKey } from './namespaces.js';
 import {
-  chainHash,
+  journalRowSchema,
+  type LogRowReader,
+  positionRowSchema,
+  type SegmentPositionRow,
+  segmentRowSchema,
+  writerRowSchema,
+} from './rows.js';
+import {
   decodeEntry,
-  headerHash,
-  RUN_BYTES_MAX,
+  ENTRY_BATCH_BYTES_MAX,
+  extendChainHash,
+  hashSegmentHeader,
+  type SegmentEntryBatch,
   type SegmentHead,
-  type SegmentRun,
   toHex,
-  type Vector,
+  type VersionVector,
 } from './segment.js';
-import type { SegmentTrust } from './trust.js';
+import type { SegmentAuthenticator } from './trust.js';
 
 export const JOURNAL_ITEMS_MAX = 10_000;
 const HEADS_MAX = 1000;
 
 export interface LogReaderDeps {
   store: Pick<Store, 'get' | 'iterate'>;
-  rows: RowReader;
-  trust: Pick<SegmentTrust, 'self' | 'signHead'>;
+  rows: LogRowReader;
+  trust: Pick<SegmentAuthenticator, 'self' | 'signHead'>;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
@@ -40,22 +47,22 @@ export class LogReader {
     }
   }
 
-  async vector(account: string): Promise<Vector> {
-    const vector: Vector = {};
+  async vector(account: string): Promise<VersionVector> {
+    const vector: VersionVector = {};
     if (this.deps.isErased?.(account)) return vector;
-    for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.position, below(account))) {
-      const { seq, hash } = this.deps.rows.json(positionRow, LOG_NAMESPACE.position, text, bytes);
+    for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.position, keyRangeUnder(account))) {
+      const { seq, hash } = this.deps.rows.json(positionRowSchema, LOG_NAMESPACE.position, text, bytes);
       vector[text] = { seq, hash };
     }
     return vector;
   }
 
-  async position(text: string): Promise<PositionRow | undefined> {
+  async position(text: string): Promise<SegmentPositionRow | undefined> {
     const bytes = await this.deps.store.get(LOG_NAMESPACE.position, text);
-    return bytes && this.deps.rows.json(positionRow, LOG_NAMESPACE.position, text, bytes);
+    return bytes && this.deps.rows.json(positionRowSchema, LOG_NAMESPACE.position, text, bytes);
   }
 
-  async entry(key: SegmentKey, seq: number): Promise<Entry | undefined> {
+  async entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
     return (await this.chained(key, seq))?.entry;
   }
 
@@ -65,19 +72,23 @@ export class LogReader {
    */
   async needed(key: SegmentKey, seq: number): Promise<{ hash: Uint8Array; time: string }> {
     const found = await this.chained(key, seq);
-    if (!found) throw this.deps.rows.corrupt(LOG_NAMESPACE.entry, entryKey(segmentKeyText(key), seq), 'it is missing');
+    if (!found)
+      throw this.deps.rows.corrupt(LOG_NAMESPACE.entry, getEntryStoreKey(formatSegmentKey(key), seq), 'it is missing');
     return { hash: found.hash, time: found.entry.time };
   }
 
-  private async chained(key: SegmentKey, seq: number): Promise<{ hash: Uint8Array; entry: Entry } | undefined> {
-    const name = entryKey(segmentKeyText(key), seq);
+  private async chained(
+    key: SegmentKey,
+    seq: number,
+  ): Promise<{ hash: Uint8Array; entry: AccountLogEntry } | undefined> {
+    const name = getEntryStoreKey(formatSegmentKey(key), seq);
     const row = await this.deps.store.get(LOG_NAMESPACE.entry, name);
     if (row === undefined) return undefined;
     const { hash, bytes } = this.deps.rows.entry(name, row);
     try {
       return { hash, entry: decodeEntry(key, bytes) };
     } catch (error) {
-      throw this.deps.rows.corrupt(LOG_NAMESPACE.entry, name, printable((error as Error).message), error);
+      throw this.deps.rows.corrupt(LOG_NAMESPACE.entry, name, sanitiseForDisplay((error as Error).message), error);
     }
   }
 
@@ -87,12 +98,12 @@ export class LogReader {
     from: number,
     maxBytes: number,
     through = Number.POSITIVE_INFINITY,
-  ): Promise<SegmentRun | undefined> {
+  ): Promise<SegmentEntryBatch | undefined> {
     const { store, rows, trust } = this.deps;
-    const text = segmentKeyText(key);
+    const text = formatSegmentKey(key);
     const headerBytes = await store.get(LOG_NAMESPACE.segment, text);
     if (headerBytes === undefined || this.deps.isErased?.(key.account)) return undefined;
-    const { node, lease, base } = rows.json(segmentRow, LOG_NAMESPACE.segment, text, headerBytes);
+    const { node, lease, base } = rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, headerBytes);
     // For another node's segment, derive the end from the heads, so that a concurrent write cannot make the two
     // disagree.
     const heads = node === trust.self ? undefined : await this.heads(text, Math.max(1, Math.floor(from) - 1));
@@ -101,31 +112,32 @@ export class LogReader {
     // This node wrote the segment with a key that it no longer has, so no head can be signed.
     if (last === 0) return undefined;
     const first = Math.min(Math.max(1, Math.floor(from)), last + 1);
-    const start = first === 1 ? headerHash({ key, lease, base }) : (await this.needed(key, first - 1)).hash;
+    const start = first === 1 ? hashSegmentHeader({ key, lease, base }) : (await this.needed(key, first - 1)).hash;
     const entries: Uint8Array[] = [];
     // The last valid end of the batch: any entry in this node's own segment, otherwise a signed head.
     let end = { length: 0, hash: start };
     let hash = start;
     let bytesRead = 0;
-    const limit = Math.min(maxBytes, RUN_BYTES_MAX);
+    const limit = Math.min(maxBytes, ENTRY_BATCH_BYTES_MAX);
     // This node's own segment can be cut at any entry, so do not read past `through`.
     const until = heads ? last : Math.min(last, Math.max(first, through));
-    const range = { gte: entryKey(text, first), lte: entryKey(text, until), limit: until - first + 1 };
+    const range = { gte: getEntryStoreKey(text, first), lte: getEntryStoreKey(text, until), limit: until - first + 1 };
     for await (const [name, row] of first > last ? [] : store.iterate(LOG_NAMESPACE.entry, range)) {
       const stored = rows.entry(name, row);
       const seq = first + entries.length;
-      if (name !== entryKey(text, seq)) throw rows.corrupt(LOG_NAMESPACE.entry, entryKey(text, seq), 'it is missing');
+      if (name !== getEntryStoreKey(text, seq))
+        throw rows.corrupt(LOG_NAMESPACE.entry, getEntryStoreKey(text, seq), 'it is missing');
       bytesRead += stored.bytes.byteLength;
       // Always read up to the first valid end, so that a reader with a small limit still makes progress.
       if ((bytesRead > limit || seq > through) && end.length > 0) break;
-      hash = chainHash(hash, stored.bytes);
+      hash = extendChainHash(hash, stored.bytes);
       if (Buffer.compare(hash, stored.hash) !== 0)
         throw rows.corrupt(LOG_NAMESPACE.entry, name, 'its hash does not match');
       entries.push(stored.bytes);
       if (heads === undefined || heads.has(seq)) end = { length: entries.length, hash };
     }
     if (end.length === 0 && first <= last) {
-      throw rows.corrupt(LOG_NAMESPACE.entry, entryKey(text, first + entries.length), 'it is missing');
+      throw rows.corrupt(LOG_NAMESPACE.entry, getEntryStoreKey(text, first + entries.length), 'it is missing');
     }
     const head: SegmentHead = { ...key, seq: first + end.length - 1, hash: toHex(end.hash) };
     return {
@@ -143,14 +155,14 @@ export class LogReader {
     const first = Math.max(1, Math.floor(position));
     const items: JournalItem[] = [];
     const range = {
-      gte: `${writer}/${numberKey(first)}`,
-      lt: below(writer).lt,
+      gte: `${writer}/${toSortableKey(first)}`,
+      lt: keyRangeUnder(writer).lt,
       limit: Math.min(Math.max(0, limit), JOURNAL_ITEMS_MAX),
     };
     for await (const [name, bytes] of store.iterate(LOG_NAMESPACE.journal, range)) {
-      const expected = `${writer}/${numberKey(first + items.length)}`;
+      const expected = `${writer}/${toSortableKey(first + items.length)}`;
       if (name !== expected) throw rows.corrupt(LOG_NAMESPACE.journal, expected, 'it is missing');
-      const { account, epoch, seq } = rows.json(journalRow, LOG_NAMESPACE.journal, name, bytes);
+      const { account, epoch, seq } = rows.json(journalRowSchema, LOG_NAMESPACE.journal, name, bytes);
       const item = { position: first + items.length, key: { account, epoch, writer }, seq };
       items.push(this.deps.isErased?.(account) ? { ...item, isErased: true } : item);
     }
@@ -160,7 +172,7 @@ export class LogReader {
   async writers(): Promise<{ writer: WriterId; last: number }[]> {
     const writers: { writer: WriterId; last: number }[] = [];
     for await (const [writer, bytes] of this.deps.store.iterate(LOG_NAMESPACE.writer)) {
-      const { last } = this.deps.rows.json(writerRow, LOG_NAMESPACE.writer, writer, bytes);
+      const { last } = this.deps.rows.json(writerRowSchema, LOG_NAMESPACE.writer, writer, bytes);
       if (last > 0) writers.push({ writer, last });
     }
     return writers;
@@ -169,13 +181,13 @@ export class LogReader {
   /** Returns up to `HEADS_MAX` signed heads starting at `from`, or the last head if there are none after it. */
   private async heads(text: string, from: number): Promise<Map<number, string>> {
     const heads = new Map<number, string>();
-    const collect = async (range: Range) => {
+    const collect = async (range: StoreKeyRange) => {
       for await (const [name, token] of this.deps.store.iterate(LOG_NAMESPACE.head, range)) {
         heads.set(Number(name.slice(text.length + 1)), Buffer.from(token).toString('utf8'));
       }
     };
-    await collect({ gte: entryKey(text, from), lt: below(text).lt, limit: HEADS_MAX });
-    if (heads.size === 0) await collect({ ...below(text), reverse: true, limit: 1 });
+    await collect({ gte: getEntryStoreKey(text, from), lt: keyRangeUnder(text).lt, limit: HEADS_MAX });
+    if (heads.size === 0) await collect({ ...keyRangeUnder(text), reverse: true, limit: 1 });
     return heads;
   }
 }

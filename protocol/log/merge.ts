@@ -4,10 +4,10 @@
  * all nodes still agree.
  */
 
-import { type JsonObject, type JsonValue, type Stamp, timeOf } from '../account/entry.js';
-import { UNNAMEABLE } from '../account/json.js';
-import { defaultsOf, kindOf } from '../account/kinds.js';
-import type { Patch, RankedValue, StoredRecord } from '../account/patch.js';
+import { getStampTime, type JsonObject, type JsonValue, type WriteStamp } from '../account/entry.js';
+import { UNSAFE_PROTO_KEY } from '../account/json.js';
+import { getRecordDefaults, getRecordKind } from '../account/kinds.js';
+import type { RankedValue, RecordPatch, StoredRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
 
@@ -15,7 +15,7 @@ import { parseHybridTime } from './hybrid-clock.js';
  * Merges a patch into a record. Returns a new object, or `record` itself if nothing changes. The caller must update
  * `applied`.
  */
-export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp: Stamp): StoredRecord {
+export function mergePatch(record: StoredRecord | undefined, patch: RecordPatch, stamp: WriteStamp): StoredRecord {
   const next: StoredRecord = record
     ? { ...record }
     : { kind: patch.kind, id: patch.id, last: {}, keys: {}, once: {}, best: {}, applied: 0 };
@@ -30,7 +30,7 @@ export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp
     changed = true;
   }
   for (const [field, values] of Object.entries(patch.keys ?? {})) {
-    if (field === UNNAMEABLE) continue;
+    if (field === UNSAFE_PROTO_KEY) continue;
     const before = getOwn(next.keys, field) ?? {};
     const merged = mergeLast(before, values, stamp);
     // Skip empty changes, so that the record stays equal to one that never received this patch.
@@ -39,12 +39,12 @@ export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp
     changed = true;
   }
   for (const field of patch.once ?? []) {
-    if (field === UNNAMEABLE || getOwn(next.once, field)) continue;
+    if (field === UNSAFE_PROTO_KEY || getOwn(next.once, field)) continue;
     next.once = { ...next.once, [field]: true };
     changed = true;
   }
   for (const [field, offered] of Object.entries(patch.best ?? {})) {
-    if (field === UNNAMEABLE) continue;
+    if (field === UNSAFE_PROTO_KEY) continue;
     const { rank, value, variant } = offered;
     const current = getOwn(next.best, field);
     const merged = mergeBest(current, variant === undefined ? { rank, stamp, value } : { rank, stamp, value, variant });
@@ -60,13 +60,13 @@ function getOwn<T>(fields: { [field: string]: T }, field: string): T | undefined
   return Object.hasOwn(fields, field) ? fields[field] : undefined;
 }
 
-type Stamped = { [field: string]: [Stamp, JsonValue] };
+type Stamped = { [field: string]: [WriteStamp, JsonValue] };
 
-function mergeLast(current: Stamped, offered: JsonObject, stamp: Stamp): Stamped {
+function mergeLast(current: Stamped, offered: JsonObject, stamp: WriteStamp): Stamped {
   let merged: Stamped | undefined;
   for (const field of Object.keys(offered)) {
     const value = offered[field];
-    if (value === undefined || field === UNNAMEABLE) continue;
+    if (value === undefined || field === UNSAFE_PROTO_KEY) continue;
     const before = getOwn(current, field);
     if (before && !isLater(stamp, value, before)) continue;
     merged ??= Object.assign({}, current);
@@ -75,7 +75,7 @@ function mergeLast(current: Stamped, offered: JsonObject, stamp: Stamp): Stamped
   return merged ?? current;
 }
 
-function isLater(stamp: Stamp, value: JsonValue, [heldStamp, heldValue]: [Stamp, JsonValue]): boolean {
+function isLater(stamp: WriteStamp, value: JsonValue, [heldStamp, heldValue]: [WriteStamp, JsonValue]): boolean {
   if (stamp !== heldStamp) return stamp > heldStamp;
   return canonicalJson(value) > canonicalJson(heldValue);
 }
@@ -112,7 +112,7 @@ const PART = /^(.+)\.(\d+)$/;
  * Reassembles the lists that were written in parts. Parts below the highest rank are from a superseded run and are
  * ignored.
  */
-export function listsOf(record: Pick<StoredRecord, 'best'>): {
+export function assembleListParts(record: Pick<StoredRecord, 'best'>): {
   [field: string]: { rank: [number, number]; items: JsonValue[] };
 } {
   const found: { field: string; number: number; best: Best }[] = [];
@@ -120,7 +120,7 @@ export function listsOf(record: Pick<StoredRecord, 'best'>): {
     const [, field, number] = PART.exec(name) ?? [];
     if (field !== undefined) found.push({ field, number: Number(number), best });
   }
-  const lists: ReturnType<typeof listsOf> = {};
+  const lists: ReturnType<typeof assembleListParts> = {};
   for (const { field, best } of found.sort((a, b) => a.number - b.number)) {
     const isSuperseded = found.some((other) => other.field === field && compareRanks(other.best.rank, best.rank) > 0);
     if (isSuperseded || !Array.isArray(best.value)) continue;
@@ -134,13 +134,13 @@ function compareRanks(a: [number, number], b: [number, number]): number {
 }
 
 /** Converts a stored record to plain values. Returns undefined until its creation entry has arrived. */
-export function toPlain(record: StoredRecord): JsonObject | undefined {
-  return record.created === undefined ? undefined : asFarAsKnown(record);
+export function toPlainRecord(record: StoredRecord): JsonObject | undefined {
+  return record.created === undefined ? undefined : toPartialPlainRecord(record);
 }
 
 /** Converts a stored record to plain values, even if its creation entry has not arrived. */
-export function asFarAsKnown(record: StoredRecord): JsonObject {
-  const plain: JsonObject = defaultsOf(record.kind);
+export function toPartialPlainRecord(record: StoredRecord): JsonObject {
+  const plain: JsonObject = getRecordDefaults(record.kind);
   const { last } = record;
   for (const field of Object.keys(last)) plain[field] = (last[field] as Stamped[string])[1];
   for (const [field, entries] of Object.entries(record.keys)) {
@@ -155,12 +155,12 @@ export function asFarAsKnown(record: StoredRecord): JsonObject {
     else plain[field] = best.value;
     if (best.rivals) plain[`${field}Rivals`] = best.rivals.map(({ value }) => value);
   }
-  for (const [field, { rank, items }] of hasParts ? Object.entries(listsOf(record)) : []) {
+  for (const [field, { rank, items }] of hasParts ? Object.entries(assembleListParts(record)) : []) {
     const before = plain[field];
     plain[field] = [...(Array.isArray(before) ? before : []), ...items];
     plain[`${field}Rank`] = rank;
   }
-  if (hasParts) Object.assign(plain, kindOf(record.kind)?.fromParts?.(plain));
+  if (hasParts) Object.assign(plain, getRecordKind(record.kind)?.fromParts?.(plain));
   plain.id = record.id;
   plain.applied = record.applied;
   plain.writtenAt = writtenAt(record);
@@ -172,10 +172,10 @@ function writtenAt({ created, last, keys, best }: StoredRecord): number {
   newest = newestIn(last, newest);
   for (const fields of Object.values(keys)) newest = newestIn(fields, newest);
   for (const { stamp } of Object.values(best)) if (stamp > newest) newest = stamp;
-  return parseHybridTime(timeOf(newest))?.ms ?? 0;
+  return parseHybridTime(getStampTime(newest))?.ms ?? 0;
 }
 
-function newestIn(fields: Stamped, known: Stamp): Stamp {
+function newestIn(fields: Stamped, known: WriteStamp): WriteStamp {
   let newest = known;
   // Most fields share the same string, so the identity check avoids most string comparisons.
   for (const field of Object.values(fields)) if (field[0] !== newest && field[0] > newest) newest = field[0];

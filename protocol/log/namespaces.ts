@@ -20,7 +20,7 @@
  *
  * Numbers in keys are decimal with 16 digits, so that keys sort as numbers do.
  */
-import { type SegmentKey, segmentKeyText } from '../account/entry.js';
+import { formatSegmentKey, type SegmentKey } from '../account/entry.js';
 
 export const LOG_NAMESPACE = {
   segment: 'log.segment',
@@ -40,27 +40,27 @@ export const LOG_NAMESPACE = {
 
 export const LOG_NAMESPACES: ReadonlySet<string> = new Set(Object.values(LOG_NAMESPACE));
 
-export function numberKey(value: number): string {
+export function toSortableKey(value: number): string {
   return String(value).padStart(16, '0');
 }
 
-export function entryKey(segment: string, seq: number): string {
-  return `${segment}/${numberKey(seq)}`;
+export function getEntryStoreKey(segment: string, seq: number): string {
+  return `${segment}/${toSortableKey(seq)}`;
 }
 
-export function recordKey(account: string, kind: string, id: string): string {
+export function getRecordStoreKey(account: string, kind: string, id: string): string {
   return `${account}/${kind}/${id}`;
 }
 
 /** Returns the range of all keys that start with `parent/`. */
-export function below(parent: string): { gte: string; lt: string } {
+export function keyRangeUnder(parent: string): { gte: string; lt: string } {
   return { gte: `${parent}/`, lt: `${parent}0` };
 }
 
-/** Parses the output of `segmentKeyText`. Returns undefined for any other text. */
+/** Parses the output of `formatSegmentKey`. Returns undefined for any other text. */
 export function parseSegmentKey(text: string): SegmentKey | undefined {
   const match = /^([0-9a-f]{16})\/(\d{16})\/([0-9a-f]{16})$/.exec(text);
   if (!match) return undefined;
   const key: SegmentKey = { account: match[1] as string, epoch: Number(match[2]), writer: match[3] as string };
-  return segmentKeyText(key) === text ? key : undefined;
+  return formatSegmentKey(key) === text ? key : undefined;
 }

@@ -7,7 +7,7 @@
  * Returns why a node's epoch 0 entries must be rejected, if they must. `known` is the account's directory entry, if
  * any.
  */
-export function whyNotOrigin(
+export function findAccountOriginProblem(
   run: { node: string; pusher: string },
   known: { origin?: string | undefined } | undefined,
 ): string | undefined {

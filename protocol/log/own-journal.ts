@@ -6,28 +6,28 @@
 import type { SegmentKey, WriterId } from '../account/entry.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
-import { JournalMarks } from './journal-marks.js';
-import { LOG_NAMESPACE, numberKey } from './namespaces.js';
-import { putJson } from './rows.js';
+import { JournalTimeIndex } from './journal-marks.js';
+import { LOG_NAMESPACE, toSortableKey } from './namespaces.js';
+import { createJsonPutOp } from './rows.js';
 
 const WRITER_BYTES = 8;
 const ATTEMPTS_MAX = 20;
 
-export interface OwnJournalDeps {
+export interface LocalWriterJournalDeps {
   store: Pick<Store, 'get'>;
   random: Random;
 }
 
-export class OwnJournal {
-  private marks = new JournalMarks();
+export class LocalWriterJournal {
+  private marks = new JournalTimeIndex();
 
   private constructor(
-    private readonly deps: OwnJournalDeps,
+    private readonly deps: LocalWriterJournalDeps,
     private current: WriterId,
   ) {}
 
-  static async open(deps: OwnJournalDeps): Promise<OwnJournal> {
-    return new OwnJournal(deps, await drawWriter(deps));
+  static async open(deps: LocalWriterJournalDeps): Promise<LocalWriterJournal> {
+    return new LocalWriterJournal(deps, await drawWriter(deps));
   }
 
   get writer(): WriterId {
@@ -39,10 +39,10 @@ export class OwnJournal {
     const { writer } = this;
     let position = this.marks.last;
     const ops = entries.map(({ account, epoch, seq }) =>
-      putJson(LOG_NAMESPACE.journal, `${writer}/${numberKey(++position)}`, { account, epoch, seq }),
+      createJsonPutOp(LOG_NAMESPACE.journal, `${writer}/${toSortableKey(++position)}`, { account, epoch, seq }),
     );
     this.marks.add(applied, position);
-    return [...ops, journalEnd(writer, position)];
+    return [...ops, createJournalEndOp(writer, position)];
   }
 
   /** Returns the journal position that covers all writes applied up to the given time. */
@@ -63,15 +63,15 @@ export class OwnJournal {
   /** Switches to a new writer id with an empty journal. */
   goOnAs(writer: WriterId): void {
     this.current = writer;
-    this.marks = new JournalMarks();
+    this.marks = new JournalTimeIndex();
   }
 }
 
-export function journalEnd(writer: WriterId, last: number): StoreOp {
-  return putJson(LOG_NAMESPACE.writer, writer, { last });
+export function createJournalEndOp(writer: WriterId, last: number): StoreOp {
+  return createJsonPutOp(LOG_NAMESPACE.writer, writer, { last });
 }
 
-async function drawWriter({ store, random }: OwnJournalDeps): Promise<WriterId> {
+async function drawWriter({ store, random }: LocalWriterJournalDeps): Promise<WriterId> {
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const writer = randomHex(random, WRITER_BYTES);
     if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) return writer;

@@ -33,7 +33,7 @@ class LruQueue {
   weight = 0;
 }
 
-export class Residents {
+export class AccountEvictionPolicy {
   private readonly all = new Map<string, Resident>();
   private readonly passing = new LruQueue();
   private readonly small = new LruQueue();

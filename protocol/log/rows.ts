@@ -5,28 +5,28 @@
 import { z } from 'zod';
 import type { StoredRecord } from '../account/patch.js';
 import { BLAKE3_BYTES } from '../runtime/blake3.js';
-import { type DomainError, printable } from '../runtime/errors.js';
+import { type DomainError, sanitiseForDisplay } from '../runtime/errors.js';
 import type { StoreOp } from '../runtime/store/store.js';
-import { logErrors } from './errors.js';
-import { LOG_NAMESPACE, recordKey } from './namespaces.js';
-import type { Outline } from './outline.js';
-import { vectorSchema } from './segment.js';
-import { tallySchema } from './tally.js';
+import { accountTotalsSchema } from './account-totals.js';
+import { accountLogErrors } from './errors.js';
+import { getRecordStoreKey, LOG_NAMESPACE } from './namespaces.js';
+import type { RecordSummary } from './record-index.js';
+import { versionVectorSchema } from './segment.js';
 
 const count = z.number().int().nonnegative();
 const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
 
-export const segmentRow = z.object({
+export const segmentRowSchema = z.object({
   lease: z.string(),
   /** PeerId of the lease holder, which signs the segment's heads. */
   node: z.string(),
-  base: vectorSchema,
+  base: versionVectorSchema,
 });
-export type SegmentRow = z.output<typeof segmentRow>;
+export type SegmentRow = z.output<typeof segmentRowSchema>;
 
 const headMark = z.object({ seq: count, bytes: count });
 
-export const positionRow = z.object({
+export const positionRowSchema = z.object({
   seq: z.number().int().positive(),
   hash: z.string().regex(/^[0-9a-f]{64}$/),
   /** The time of the last entry. */
@@ -39,40 +39,40 @@ export const positionRow = z.object({
   head: headMark.optional(),
   checkpoint: headMark.optional(),
 });
-export type PositionRow = z.output<typeof positionRow>;
+export type SegmentPositionRow = z.output<typeof positionRowSchema>;
 
-export const accountRow = z.object({
+export const accountRowSchema = z.object({
   reducer: z.number().int(),
   clock: hex16,
   applied: count,
-  /** The time displayed instead of future timestamps. See `ShownTimes`. */
+  /** The time displayed instead of future timestamps. See `FutureTimestampMask`. */
   substitute: count.optional(),
   /** Set if the record index is up to date. Versions without that index omit the field when they write this row. */
   outlines: z.literal(1).optional(),
   /** The account's totals. Older versions omit them. Invalid totals are ignored, since they can be recomputed. */
-  tally: tallySchema.optional().catch(undefined),
+  tally: accountTotalsSchema.optional().catch(undefined),
 });
-export type AccountRow = z.output<typeof accountRow>;
+export type AccountRow = z.output<typeof accountRowSchema>;
 
-export const journalRow = z.object({ account: hex16, epoch: count, seq: z.number().int().positive() });
-export type JournalRow = z.output<typeof journalRow>;
+export const journalRowSchema = z.object({ account: hex16, epoch: count, seq: z.number().int().positive() });
+export type JournalRow = z.output<typeof journalRowSchema>;
 
-export const writerRow = z.object({ last: count });
+export const writerRowSchema = z.object({ last: count });
 
-export function putJson(ns: string, key: string, value: object): StoreOp {
+export function createJsonPutOp(ns: string, key: string, value: object): StoreOp {
   return { ns, key, value: JSON.stringify(value) };
 }
 
-export function putRecord(account: string, record: StoredRecord): StoreOp {
-  return putJson(LOG_NAMESPACE.record, recordKey(account, record.kind, record.id), record);
+export function createRecordPutOp(account: string, record: StoredRecord): StoreOp {
+  return createJsonPutOp(LOG_NAMESPACE.record, getRecordStoreKey(account, record.kind, record.id), record);
 }
 
 /** Parses and validates the account log's store rows. */
-export class RowReader {
+export class LogRowReader {
   constructor(private readonly options: { folder: string }) {}
 
   corrupt(ns: string, key: string, reason: string, cause?: unknown): DomainError {
-    return logErrors('corrupt', { folder: this.options.folder, key: `${ns} ${key}`, reason }, { cause });
+    return accountLogErrors('corrupt', { folder: this.options.folder, key: `${ns} ${key}`, reason }, { cause });
   }
 
   json<S extends z.ZodType>(schema: S, ns: string, key: string, bytes: Uint8Array): z.output<S> {
@@ -99,10 +99,10 @@ export class RowReader {
   }
 
   /** Parses a record index row, validating without zod for speed. */
-  outlines(key: string, bytes: Uint8Array): [kind: string, Outline[]][] {
+  outlines(key: string, bytes: Uint8Array): [kind: string, RecordSummary[]][] {
     const ns = LOG_NAMESPACE.outline;
     const value = this.parse(ns, key, bytes);
-    const all: [string, Outline[]][] = [];
+    const all: [string, RecordSummary[]][] = [];
     for (const [kind, outlines] of isObject(value) ? Object.entries(value) : [['', undefined]]) {
       if (!Array.isArray(outlines)) throw this.corrupt(ns, key, 'it is not a valid record index row');
       for (const outline of outlines) {
@@ -122,7 +122,7 @@ export class RowReader {
     try {
       return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8'));
     } catch (error) {
-      throw this.corrupt(ns, key, `it is not JSON: ${printable((error as Error).message)}`, error);
+      throw this.corrupt(ns, key, `it is not JSON: ${sanitiseForDisplay((error as Error).message)}`, error);
     }
   }
 }

@@ -1,28 +1,28 @@
 /**
- * Validates a batch ("run") of entries from a peer before anything is stored. `checkRun` verifies the writer's lease
- * and signature, and `settleRun` verifies that the entries continue the local copy.
+ * Validates a batch ("run") of entries from a peer before anything is stored. `authenticateEntryBatch` verifies the writer's lease
+ * and signature, and `verifyChainContinuity` verifies that the entries continue the local copy.
  */
 
-import { segmentKeyText } from '../account/entry.js';
-import { isHomeOnly } from '../account/home-only.js';
-import { type DomainError, describeError, printable } from '../runtime/errors.js';
+import { formatSegmentKey } from '../account/entry.js';
+import { requiresHomeNode } from '../account/home-only.js';
+import { type DomainError, describeError, sanitiseForDisplay } from '../runtime/errors.js';
 import type { SegmentState } from './account-state.js';
-import { logErrors } from './errors.js';
+import { accountLogErrors } from './errors.js';
 import {
   type ChainedEntry,
   type ChainState,
-  followChain,
-  headerHash,
-  RUN_BYTES_MAX,
+  decodeChainedEntries,
+  ENTRY_BATCH_BYTES_MAX,
+  hashSegmentHeader,
+  type SegmentEntryBatch,
   type SegmentHead,
-  type SegmentRun,
-  segmentRunSchema,
+  segmentEntryBatchSchema,
   toHex,
 } from './segment.js';
-import type { SegmentTrust } from './trust.js';
+import type { SegmentAuthenticator } from './trust.js';
 
 /** A batch of entries whose lease and signed head have been verified. */
-export interface OfferedRun extends Omit<SegmentRun, 'head'> {
+export interface AuthenticatedEntryBatch extends Omit<SegmentEntryBatch, 'head'> {
   text: string;
   node: string;
   isGuest?: boolean | undefined;
@@ -34,30 +34,34 @@ export interface OfferedRun extends Omit<SegmentRun, 'head'> {
  * Verifies the shape, size, lease and signed head of a batch of entries.
  * @throws `log/untrusted`
  */
-export function checkRun(trust: Pick<SegmentTrust, 'checkLease' | 'openHead'>, input: SegmentRun): OfferedRun {
-  const parsed = segmentRunSchema.safeParse(input);
+export function authenticateEntryBatch(
+  trust: Pick<SegmentAuthenticator, 'checkLease' | 'openHead'>,
+  input: SegmentEntryBatch,
+): AuthenticatedEntryBatch {
+  const parsed = segmentEntryBatchSchema.safeParse(input);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    throw untrusted('?', `${issue?.path.join('.') || 'it'}: ${printable(issue?.message ?? 'not valid')}`);
+    throw untrusted('?', `${issue?.path.join('.') || 'it'}: ${sanitiseForDisplay(issue?.message ?? 'not valid')}`);
   }
   const run = parsed.data;
-  const text = segmentKeyText(run.key);
+  const text = formatSegmentKey(run.key);
   const bytes = run.entries.reduce((sum, entry) => sum + entry.byteLength, 0);
-  if (bytes > RUN_BYTES_MAX) throw untrusted(text, `the batch has ${bytes} bytes, and the limit is ${RUN_BYTES_MAX}`);
+  if (bytes > ENTRY_BATCH_BYTES_MAX)
+    throw untrusted(text, `the batch has ${bytes} bytes, and the limit is ${ENTRY_BATCH_BYTES_MAX}`);
   const { node, isGuest } = verifyOrReject(text, 'the lease', () => trust.checkLease(run.lease, run.key));
   const { payload: head, signer } = verifyOrReject(text, 'the signed head', () => trust.openHead(run.head));
   if (signer !== node) throw untrusted(text, 'the head is not signed by the lease holder');
-  if (segmentKeyText(head) !== text) throw untrusted(text, 'the head belongs to another segment');
+  if (formatSegmentKey(head) !== text) throw untrusted(text, 'the head belongs to another segment');
   const last = run.from + run.entries.length - 1;
   if (head.seq !== last) throw untrusted(text, `the head covers entry ${head.seq}, but the batch ends at ${last}`);
   return { ...run, text, node, isGuest, head, headToken: run.head };
 }
 
-export type RunVerdict =
+export type ChainCheckResult =
   | { refused: DomainError; alarm: boolean; fresh?: undefined }
   | { refused?: undefined; fresh: ChainedEntry[] };
 
-export interface RunContext {
+export interface ChainCheckContext {
   /** Whether this process writes the segment, in which case no peer can have more of it. */
   isOwn: boolean;
   /** Returns the chain hash and timestamp of a locally stored entry. */
@@ -65,19 +69,19 @@ export interface RunContext {
 }
 
 /** Checks a batch against the local, fully committed `segment`. Returns a rejection, or the new entries in `fresh`. */
-export async function settleRun(
-  run: OfferedRun,
+export async function verifyChainContinuity(
+  run: AuthenticatedEntryBatch,
   segment: SegmentState | undefined,
-  context: RunContext,
-): Promise<RunVerdict> {
+  context: ChainCheckContext,
+): Promise<ChainCheckResult> {
   const { key, text, head } = run;
   const have = segment?.chain.seq ?? 0;
-  const header = headerHash({ key, lease: run.lease, base: run.base });
-  if (segment && Buffer.compare(header, headerHash(segment)) !== 0) return rejectAsFork(text, 1);
+  const header = hashSegmentHeader({ key, lease: run.lease, base: run.base });
+  if (segment && Buffer.compare(header, hashSegmentHeader(segment)) !== 0) return rejectAsFork(text, 1);
   if (context.isOwn && head.seq > have) return rejectAsFork(text, head.seq);
   if (run.from > have + 1) {
     const data = { segment: text, from: run.from, has: have, hash: segment && toHex(segment.chain.hash) };
-    return { refused: logErrors('gap', data), alarm: false };
+    return { refused: accountLogErrors('gap', data), alarm: false };
   }
   const at = async (seq: number): Promise<ChainState> => {
     if (seq === 0) return { seq, hash: header, time: '' };
@@ -86,14 +90,14 @@ export async function settleRun(
   };
   // The writer signed this hash, so a mismatch is a fork and not corruption in transit.
   if (head.seq <= have && toHex((await at(head.seq)).hash) !== head.hash) return rejectAsFork(text, head.seq);
-  const followed = followChain(key, await at(run.from - 1), run.entries);
+  const followed = decodeChainedEntries(key, await at(run.from - 1), run.entries);
   if ('reason' in followed) return { refused: untrusted(text, followed.reason), alarm: false };
   const { entries } = followed;
   const end = entries.at(-1);
   if (end && toHex(end.hash) !== head.hash) {
     return { refused: untrusted(text, 'the entries do not match the hash in the signed head'), alarm: false };
   }
-  const forbidden = run.isGuest ? entries.find(({ entry }) => isHomeOnly(entry)) : undefined;
+  const forbidden = run.isGuest ? entries.find(({ entry }) => requiresHomeNode(entry)) : undefined;
   if (forbidden)
     return { refused: untrusted(text, `only the home node may write ${forbidden.entry.type} entries`), alarm: false };
   const overlap = have >= run.from ? entries[have - run.from] : undefined;
@@ -101,12 +105,12 @@ export async function settleRun(
   return { fresh: entries.filter(({ entry }) => entry.seq > have) };
 }
 
-function rejectAsFork(segment: string, seq: number): RunVerdict {
-  return { refused: logErrors('chain-broken', { segment, seq }), alarm: true };
+function rejectAsFork(segment: string, seq: number): ChainCheckResult {
+  return { refused: accountLogErrors('chain-broken', { segment, seq }), alarm: true };
 }
 
 function untrusted(segment: string, reason: string, cause?: unknown): DomainError {
-  return logErrors('untrusted', { segment, reason }, { cause });
+  return accountLogErrors('untrusted', { segment, reason }, { cause });
 }
 
 function verifyOrReject<T>(segment: string, what: string, check: () => T): T {

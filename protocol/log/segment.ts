@@ -4,30 +4,36 @@
  * chain. The hashed bytes are stored and sent as they are, never re-encoded.
  */
 import { z } from 'zod';
-import { type Entry, type HybridTime, type JsonObject, type SegmentKey, segmentKeyText } from '../account/entry.js';
+import {
+  type AccountLogEntry,
+  formatSegmentKey,
+  type HybridTime,
+  type JsonObject,
+  type SegmentKey,
+} from '../account/entry.js';
 import { blake3 } from '../runtime/blake3.js';
-import { printable } from '../runtime/errors.js';
-import { isWithin } from '../runtime/json-bounds.js';
-import { ENTRY_PAYLOAD_BYTES_MAX, LIMITS } from '../wire/limits.js';
+import { sanitiseForDisplay } from '../runtime/errors.js';
+import { isWithinJsonLimits } from '../runtime/json-bounds.js';
+import { ENTRY_PAYLOAD_BYTES_MAX, PROTOCOL_LIMITS } from '../wire/limits.js';
 import { LogEntry, SegmentHeader as SegmentHeaderMessage } from '../wire/messages/log.pb.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import { parseSegmentKey } from './namespaces.js';
 
 /** Maximum size of an encoded entry: the payload plus its envelope. */
 export const ENTRY_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX + 1024;
-export const TYPE_LENGTH_MAX = 128;
+export const ENTRY_TYPE_LENGTH_MAX = 128;
 export const PAYLOAD_DEPTH_MAX = 100;
 /** Maximum entry bytes per batch, so that it fits in one message as base64, together with its lease, base and head. */
-export const RUN_BYTES_MAX = (LIMITS.log.messageBytesMax / 8) * 5;
+export const ENTRY_BATCH_BYTES_MAX = (PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
 /** Maximum number of entries per batch, which limits batches of tiny entries. */
-export const RUN_ENTRIES_MAX = 100_000;
+export const ENTRY_BATCH_LENGTH_MAX = 100_000;
 export const BASE_SEGMENTS_MAX = 1000;
 export const TOKEN_LENGTH_MAX = 16 * 1024;
 
 export interface SegmentHeader {
   key: SegmentKey;
   lease: string;
-  base: Vector;
+  base: VersionVector;
 }
 
 /** The payload of a signed `head` token: a segment's key, length and chain hash. */
@@ -47,28 +53,31 @@ export const segmentHeadSchema: z.ZodType<SegmentHead> = segmentKeySchema.extend
   hash,
 });
 
-export const vectorSchema: z.ZodType<Vector> = z.record(
+export const versionVectorSchema: z.ZodType<VersionVector> = z.record(
   z.string().refine((text) => parseSegmentKey(text) !== undefined, 'not a segment key'),
   z.object({ seq: z.number().int().positive(), hash }),
 );
 
-export const segmentRunSchema: z.ZodType<SegmentRun> = z.object({
+export const segmentEntryBatchSchema: z.ZodType<SegmentEntryBatch> = z.object({
   key: segmentKeySchema,
   lease: z.string().min(1).max(TOKEN_LENGTH_MAX),
-  base: vectorSchema.refine((base) => Object.keys(base).length <= BASE_SEGMENTS_MAX, 'too many segments in the base'),
+  base: versionVectorSchema.refine(
+    (base) => Object.keys(base).length <= BASE_SEGMENTS_MAX,
+    'too many segments in the base',
+  ),
   from: z.number().int().positive(),
-  entries: z.array(z.instanceof(Uint8Array<ArrayBufferLike>)).max(RUN_ENTRIES_MAX),
+  entries: z.array(z.instanceof(Uint8Array<ArrayBufferLike>)).max(ENTRY_BATCH_LENGTH_MAX),
   head: z.string().min(1).max(TOKEN_LENGTH_MAX),
 });
 
-export function headerHash(header: SegmentHeader): Uint8Array {
+export function hashSegmentHeader(header: SegmentHeader): Uint8Array {
   const base = Object.keys(header.base)
     .sort()
     .map((segment) => ({ segment, ...(header.base[segment] as SegmentPosition) }));
   return blake3(SegmentHeaderMessage.encode({ ...header.key, lease: header.lease, base }));
 }
 
-export function chainHash(previous: Uint8Array, entryBytes: Uint8Array): Uint8Array {
+export function extendChainHash(previous: Uint8Array, entryBytes: Uint8Array): Uint8Array {
   return blake3(Buffer.concat([previous, entryBytes]));
 }
 
@@ -77,23 +86,23 @@ export function toHex(bytes: Uint8Array): string {
 }
 
 /** Serialises a payload as JSON, so that no reference to the caller's object is retained. */
-export function payloadBytes(payload: JsonObject): Uint8Array {
+export function encodeEntryPayload(payload: JsonObject): Uint8Array {
   return Buffer.from(JSON.stringify(payload));
 }
 
-export function payloadOf(bytes: Uint8Array): unknown {
+export function decodeEntryPayload(bytes: Uint8Array): unknown {
   const buffer = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return JSON.parse(buffer.toString());
 }
 
-type EntryEnvelope = Omit<Entry, keyof SegmentKey | 'payload'>;
+type EntryEnvelope = Omit<AccountLogEntry, keyof SegmentKey | 'payload'>;
 
 /** Assembles an entry field by field, because spreading two objects is ten times slower in Node 20. */
-export function entryOf(
+export function assembleLogEntry(
   { account, epoch, writer }: SegmentKey,
   { seq, time, type, version }: EntryEnvelope,
   payload: JsonObject,
-): Entry {
+): AccountLogEntry {
   return { account, epoch, writer, seq, time, type, version, payload };
 }
 
@@ -111,25 +120,25 @@ export function encodeEntry(entry: EntryEnvelope, payload: Uint8Array): Uint8Arr
  * Decodes and validates an entry.
  * @throws An `Error` that describes the problem
  */
-export function decodeEntry(key: SegmentKey, bytes: Uint8Array): Entry {
+export function decodeEntry(key: SegmentKey, bytes: Uint8Array): AccountLogEntry {
   if (bytes.byteLength > ENTRY_BYTES_MAX) throw new Error(`it is too large (${bytes.byteLength} bytes)`);
   const { seq, time, type, version, payload } = LogEntry.decode(bytes);
   if (!Number.isSafeInteger(seq) || seq < 1) throw new Error('its sequence number is not a positive integer');
   if (parseHybridTime(time) === undefined) throw new Error('its timestamp is invalid');
-  if (type.length === 0 || type.length > TYPE_LENGTH_MAX) throw new Error('its type is empty or too long');
-  const value = payloadOf(payload);
+  if (type.length === 0 || type.length > ENTRY_TYPE_LENGTH_MAX) throw new Error('its type is empty or too long');
+  const value = decodeEntryPayload(payload);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new Error('its payload is not an object');
-  if (!isShallow(value)) throw new Error(`its payload is nested more than ${PAYLOAD_DEPTH_MAX} levels deep`);
-  return entryOf(key, { seq, time, type, version }, value as JsonObject);
+  if (!isWithinDepthLimit(value)) throw new Error(`its payload is nested more than ${PAYLOAD_DEPTH_MAX} levels deep`);
+  return assembleLogEntry(key, { seq, time, type, version }, value as JsonObject);
 }
 
 /**
  * Whether a value is within the nesting limit. Entries are processed recursively, so deep nesting could overflow the
  * stack.
  */
-export function isShallow(value: unknown, depthMax = PAYLOAD_DEPTH_MAX): boolean {
-  return isWithin(value, { depthMax });
+export function isWithinDepthLimit(value: unknown, depthMax = PAYLOAD_DEPTH_MAX): boolean {
+  return isWithinJsonLimits(value, { depthMax });
 }
 
 /** The current end of a hash chain, which the next entry must continue. */
@@ -141,7 +150,7 @@ export interface ChainState {
 }
 
 export interface ChainedEntry {
-  entry: Entry;
+  entry: AccountLogEntry;
   bytes: Uint8Array;
   hash: Uint8Array;
 }
@@ -150,7 +159,7 @@ export interface ChainedEntry {
  * Decodes entries and extends the hash chain from `state`. Returns a reason instead if an entry is undecodable,
  * misnumbered or not later than its predecessor (stamps must be unique).
  */
-export function followChain(
+export function decodeChainedEntries(
   key: SegmentKey,
   state: ChainState,
   list: readonly Uint8Array[],
@@ -159,16 +168,16 @@ export function followChain(
   let { seq, hash: previous, time } = state;
   for (const bytes of list) {
     seq++;
-    let entry: Entry;
+    let entry: AccountLogEntry;
     try {
       entry = decodeEntry(key, bytes);
     } catch (error) {
-      return { reason: `entry ${seq} cannot be read: ${printable((error as Error).message)}` };
+      return { reason: `entry ${seq} cannot be read: ${sanitiseForDisplay((error as Error).message)}` };
     }
     if (entry.seq !== seq) return { reason: `entry ${seq} is numbered ${entry.seq}` };
     if (entry.time <= time) return { reason: `entry ${seq} is not later than the one before it` };
     time = entry.time;
-    previous = chainHash(previous, bytes);
+    previous = extendChainHash(previous, bytes);
     entries.push({ entry, bytes, hash: previous });
   }
   return { entries };
@@ -178,7 +187,9 @@ export function followChain(
  * Computes a new segment's base: the segment positions that no other segment's base already covers, like the parents of
  * a Git commit. Listing all segments would make the base grow with every restart.
  */
-export function reduceBase(segments: Iterable<{ key: SegmentKey; base: Vector; position: SegmentPosition }>): Vector {
+export function computeSegmentBase(
+  segments: Iterable<{ key: SegmentKey; base: VersionVector; position: SegmentPosition }>,
+): VersionVector {
   const all = [...segments];
   const covered = new Map<string, number>();
   for (const { base } of all) {
@@ -188,7 +199,7 @@ export function reduceBase(segments: Iterable<{ key: SegmentKey; base: Vector; p
   }
   const frontier: [string, SegmentPosition][] = [];
   for (const { key, position } of all) {
-    const text = segmentKeyText(key);
+    const text = formatSegmentKey(key);
     if (position.seq > (covered.get(text) ?? 0)) frontier.push([text, { seq: position.seq, hash: position.hash }]);
   }
   // Key order is epoch order, so the newest segments are retained if there are too many.
@@ -203,15 +214,15 @@ export interface SegmentPosition {
 }
 
 /** A version vector: maps each segment key to the position up to which its entries are contiguous and fsynced. */
-export type Vector = Record<string, SegmentPosition>;
+export type VersionVector = Record<string, SegmentPosition>;
 
 /** A batch of consecutive entries of one segment, as sent between peers. The entries are exactly the hashed bytes. */
-export interface SegmentRun {
+export interface SegmentEntryBatch {
   key: SegmentKey;
   /** The segment's lease, signed by the coordinator or, for epoch 0, by the node itself. */
   lease: string;
   /** The positions of the earlier segments that the writer had when it opened this one. */
-  base: Vector;
+  base: VersionVector;
   /** The sequence number of the first entry in `entries`, at least 1. */
   from: number;
   entries: Uint8Array[];

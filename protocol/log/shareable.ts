@@ -3,28 +3,28 @@
  * are written in the same batch as the record, so lookups need not load unrelated accounts.
  */
 
-import type { Folded, KindDefinition } from '../account/kind.js';
-import { kindOf, type RecordKind } from '../account/kinds.js';
+import type { BaseRecord, RecordKindDefinition } from '../account/kind.js';
+import { getRecordKind, type RecordKind } from '../account/kinds.js';
 import type { StoredRecord } from '../account/patch.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
-import { toPlain } from './merge.js';
-import { below, LOG_NAMESPACE } from './namespaces.js';
-import type { Refolding } from './refolding.js';
+import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import { toPlainRecord } from './merge.js';
+import { keyRangeUnder, LOG_NAMESPACE } from './namespaces.js';
 
-export interface Listed {
+export interface SharedRecordRef {
   kind: RecordKind;
   id: string;
   account: string;
 }
 
 /** Returns the updates to the owner and sharing indexes for a changed record. */
-export function shareableOps(
+export function createSharingIndexOps(
   account: string,
   before: StoredRecord | undefined,
   after: StoredRecord | undefined,
 ): StoreOp[] {
   const record = after ?? before;
-  const definition = record && kindOf(record.kind);
+  const definition = record && getRecordKind(record.kind);
   if (!record || !definition?.isShareable) return [];
   const ops: StoreOp[] = [];
   if (after?.created !== undefined && before?.created === undefined) {
@@ -39,7 +39,7 @@ export function shareableOps(
 
 /** Queries the owner and sharing indexes. */
 export class ShareableIndex {
-  constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; refolding: Refolding }) {}
+  constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; refolding: OutdatedAccountRebuilder }) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
     // Owners never change, so only a missing row requires waiting for outdated accounts to be rebuilt.
@@ -49,9 +49,9 @@ export class ShareableIndex {
     return decodeText(await this.deps.store.get(LOG_NAMESPACE.owner, id));
   }
 
-  async *listedFor(audience: string, kind: RecordKind): AsyncIterable<Listed> {
+  async *listedFor(audience: string, kind: RecordKind): AsyncIterable<SharedRecordRef> {
     await this.deps.refolding.whenDone();
-    const range = below(`${audience}/${kind}`);
+    const range = keyRangeUnder(`${audience}/${kind}`);
     for await (const [key, account] of this.deps.store.iterate(LOG_NAMESPACE.listed, range)) {
       yield { kind, id: key.slice(range.gte.length), account: decodeText(account) ?? '' };
     }
@@ -62,7 +62,7 @@ export class ShareableIndex {
 const SCANNED_ROWS_MAX = 10_000;
 
 /** Returns up to `max` accounts that share records of these kinds with the given audience. */
-export async function ownersListedFor(
+export async function listSharingOwners(
   log: Pick<ShareableIndex, 'listedFor'>,
   audience: string,
   kinds: readonly RecordKind[],
@@ -84,7 +84,10 @@ function decodeText(bytes: Uint8Array | undefined): string | undefined {
   return bytes && Buffer.from(bytes).toString('latin1');
 }
 
-function listedFor(definition: KindDefinition<Folded>, record: StoredRecord | undefined): ReadonlySet<string> {
+function listedFor(
+  definition: RecordKindDefinition<BaseRecord>,
+  record: StoredRecord | undefined,
+): ReadonlySet<string> {
   if (definition.listedFor === undefined || record?.created === undefined) return new Set();
-  return new Set(definition.listedFor(toPlain(record) as unknown as Folded));
+  return new Set(definition.listedFor(toPlainRecord(record) as unknown as BaseRecord));
 }

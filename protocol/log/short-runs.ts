@@ -2,38 +2,41 @@
  * A batch of entries must be verified and applied without yielding, because only its end is signed and a holder could
  * not forward part of it. Senders therefore split entries into short batches, each with its own signed head.
  */
-import { LIMITS } from '../wire/limits.js';
+import { PROTOCOL_LIMITS } from '../wire/limits.js';
 import type { AccountLog } from './account-log.js';
-import type { SegmentRun } from './segment.js';
+import type { SegmentEntryBatch } from './segment.js';
 
 /** Maximum number of entries in a short batch. Verifying and applying them takes about 20 ms. */
 const SHORT_ENTRIES = 128;
 const SHORT_BYTES = 64 * 1024;
-export const RUNS_MAX = 512;
+export const ENTRY_BATCHES_PER_MESSAGE_MAX = 512;
 /** The space in a message for the lease and base, which each batch repeats. */
-const REPEATED_BYTES_MAX = LIMITS.log.messageBytesMax / 8;
+const REPEATED_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 8;
 
 /** Estimates a batch's encoded size excluding its entries. */
-export function bytesAround({ lease, base, head }: SegmentRun): number {
+export function getBatchOverheadBytes({ lease, base, head }: SegmentEntryBatch): number {
   return lease.length + head.length + JSON.stringify(base).length + 200;
 }
 
 /**
  * Splits batches into shorter ones, preserving order. Another node's segment can be split only at a stored signed head.
  */
-export async function shortRuns(log: Pick<AccountLog, 'read'>, runs: readonly SegmentRun[]): Promise<SegmentRun[]> {
-  const short: SegmentRun[] = [];
-  let cutsLeft = RUNS_MAX - runs.length;
+export async function splitEntryBatches(
+  log: Pick<AccountLog, 'read'>,
+  runs: readonly SegmentEntryBatch[],
+): Promise<SegmentEntryBatch[]> {
+  const short: SegmentEntryBatch[] = [];
+  let cutsLeft = ENTRY_BATCHES_PER_MESSAGE_MAX - runs.length;
   let bytesLeft = REPEATED_BYTES_MAX;
   for (const whole of runs) {
     let rest = whole;
-    while (!isShort(rest) && cutsLeft > 0 && bytesLeft >= bytesAround(rest)) {
+    while (!isShort(rest) && cutsLeft > 0 && bytesLeft >= getBatchOverheadBytes(rest)) {
       const part = await log.read(rest.key, rest.from, SHORT_BYTES, rest.from + SHORT_ENTRIES - 1);
       const length = part?.entries.length ?? 0;
       if (part === undefined || length === 0 || length >= rest.entries.length) break;
       short.push(part);
       cutsLeft -= 1;
-      bytesLeft -= bytesAround(part);
+      bytesLeft -= getBatchOverheadBytes(part);
       rest = { ...rest, from: rest.from + length, entries: rest.entries.slice(length) };
     }
     short.push(rest);
@@ -41,6 +44,6 @@ export async function shortRuns(log: Pick<AccountLog, 'read'>, runs: readonly Se
   return short;
 }
 
-function isShort({ entries }: SegmentRun): boolean {
+function isShort({ entries }: SegmentEntryBatch): boolean {
   return entries.length <= SHORT_ENTRIES && entries.reduce((sum, one) => sum + one.byteLength, 0) <= SHORT_BYTES;
 }

@@ -7,51 +7,58 @@
 
 import { ENTRY_VERSION } from '../account/entries.js';
 import {
-  type Draft,
-  type Entry,
+  type AccountLogEntry,
+  type DraftEntry,
+  formatSegmentKey,
   type JsonObject,
   type SegmentKey,
-  segmentKeyText,
   type WriterId,
 } from '../account/entry.js';
-import { isHomeOnly } from '../account/home-only.js';
+import { requiresHomeNode } from '../account/home-only.js';
 import type { AccountView, RecordKind } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
+import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { Turns } from '../runtime/waiting/turns.js';
-import type { AccountLog, Applied, JournalItem, LeaseSource, WriteLease } from './account-log.js';
-import { type AccountState, newSegment, newsOfView, putState, type SegmentState, stage } from './account-state.js';
-import { BlobNeeds } from './blob-needs.js';
-import { Census } from './census.js';
-import { LEAD_MAX_MS } from './change-times.js';
-import { type CheckedDraft, checkDraft } from './draft-check.js';
-import { logErrors } from './errors.js';
-import { FutureDates } from './future-dates.js';
-import { LogReader } from './log-reader.js';
-import { MEMORY_BYTES, viewRecordsIn } from './memory-bound.js';
-import { LOG_NAMESPACES } from './namespaces.js';
-import { OwnJournal } from './own-journal.js';
-import { Refolding } from './refolding.js';
-import { RowReader } from './rows.js';
-import { checkRun, type OfferedRun, settleRun } from './run-check.js';
+import type { AccountLog, EntriesAppliedEvent, JournalItem, LeaseSource, WriteLease } from './account-log.js';
+import { OutdatedAccountRebuilder } from './account-rebuilder.js';
 import {
+  type AccountState,
+  createAccountStateOp,
+  createSegmentState,
+  type SegmentState,
+  stageEntries,
+  takeIndexUpdateOps,
+} from './account-state.js';
+import { AccountSummaryReader } from './account-summaries.js';
+import { BlobReferenceIndex } from './blob-needs.js';
+import { TIMESTAMP_LEAD_MS_MAX } from './change-times.js';
+import { type ValidatedDraftEntry, validateDraftEntry } from './draft-check.js';
+import { accountLogErrors } from './errors.js';
+import { FutureTimestampWarner } from './future-dates.js';
+import { LogReader } from './log-reader.js';
+import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
+import { LOG_NAMESPACES } from './namespaces.js';
+import { LocalWriterJournal } from './own-journal.js';
+import { LogRowReader } from './rows.js';
+import { type AuthenticatedEntryBatch, authenticateEntryBatch, verifyChainContinuity } from './run-check.js';
+import {
+  assembleLogEntry,
   type ChainedEntry,
-  chainHash,
+  computeSegmentBase,
+  decodeEntryPayload,
   encodeEntry,
-  entryOf,
-  payloadOf,
-  reduceBase,
+  extendChainHash,
+  type SegmentEntryBatch,
   type SegmentPosition,
-  type SegmentRun,
   toHex,
-  type Vector,
+  type VersionVector,
 } from './segment.js';
-import { type Listed, ShareableIndex } from './shareable.js';
-import type { SegmentTrust } from './trust.js';
-import { WorkingMemory } from './working-memory.js';
+import { ShareableIndex, type SharedRecordRef } from './shareable.js';
+import type { SegmentAuthenticator } from './trust.js';
+import { AccountStateManager } from './working-memory.js';
 
 export interface AccountLogDeps {
   store: Store;
@@ -59,11 +66,11 @@ export interface AccountLogDeps {
   random: Random;
   log: Logger;
   leases: LeaseSource;
-  trust: SegmentTrust;
+  trust: SegmentAuthenticator;
   /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
   isErased?: ((account: string) => boolean) | undefined;
   /** Returns extra operations to commit together with received entries that `node` wrote. */
-  withReceived?: (key: SegmentKey, node: string, entries: readonly Entry[]) => StoreOp[];
+  withReceived?: (key: SegmentKey, node: string, entries: readonly AccountLogEntry[]) => StoreOp[];
 }
 
 export interface AccountLogOptions {
@@ -75,49 +82,49 @@ export interface AccountLogOptions {
 
 type Build = Parameters<AccountLog['append']>[1];
 
-function runBuild(build: Build, view: AccountView): { drafts: Draft[]; also: StoreOp[] } {
+function runBuild(build: Build, view: AccountView): { drafts: DraftEntry[]; also: StoreOp[] } {
   const result = build(view);
   return Array.isArray(result) ? { drafts: result, also: [] } : result;
 }
 
 export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOptions): Promise<AccountLog> {
-  return new StoreAccountLog(deps, options, await OwnJournal.open(deps));
+  return new StoreAccountLog(deps, options, await LocalWriterJournal.open(deps));
 }
 
 class StoreAccountLog implements AccountLog {
-  readonly needs: BlobNeeds;
-  readonly census: Census;
-  private readonly rows: RowReader;
+  readonly needs: BlobReferenceIndex;
+  readonly census: AccountSummaryReader;
+  private readonly rows: LogRowReader;
   private readonly reader: LogReader;
-  private readonly memory: WorkingMemory;
+  private readonly memory: AccountStateManager;
   private readonly shareable: ShareableIndex;
-  private readonly futureDates: FutureDates;
+  private readonly futureDates: FutureTimestampWarner;
   private readonly sealed = new Map<string, number>();
   /** Accounts whose stored log was deleted. Entries that this process wrote for them may come back from a peer. */
   private readonly unloaded = new Set<string>();
   /** Serialises the receiving of entries per segment. */
-  private readonly segmentLocks = new Turns();
-  private readonly listeners = new Listeners<Applied>();
+  private readonly segmentLocks = new KeyedMutex();
+  private readonly listeners = new Listeners<EntriesAppliedEvent>();
 
   constructor(
     private readonly deps: AccountLogDeps,
     options: AccountLogOptions,
-    private readonly ownJournal: OwnJournal,
+    private readonly ownJournal: LocalWriterJournal,
   ) {
     const { isErased } = deps;
-    this.futureDates = new FutureDates(deps);
-    this.rows = new RowReader({ folder: options.folder });
+    this.futureDates = new FutureTimestampWarner(deps);
+    this.rows = new LogRowReader({ folder: options.folder });
     this.reader = new LogReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
-    this.memory = new WorkingMemory(
+    this.memory = new AccountStateManager(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
-      { viewRecordsMax: options.viewRecordsMax ?? viewRecordsIn(MEMORY_BYTES) },
+      { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
     const { store } = deps;
     const view = (account: string) => this.view(account, { inPassing: true });
-    const refolding = new Refolding({ store, rows: this.rows, load: view, isErased });
-    this.census = new Census({ store, rows: this.rows, refolding, view });
+    const refolding = new OutdatedAccountRebuilder({ store, rows: this.rows, load: view, isErased });
+    this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view });
     this.shareable = new ShareableIndex({ store, refolding });
-    this.needs = new BlobNeeds({ store, refolding });
+    this.needs = new BlobReferenceIndex({ store, refolding });
   }
 
   get writer(): WriterId {
@@ -132,7 +139,7 @@ class StoreAccountLog implements AccountLog {
     return this.memory.work(account, async (state) => state.view, options?.inPassing ? 'pass' : 'read');
   }
 
-  append(account: string, build: Build): Promise<{ entries: Entry[]; view: AccountView }> {
+  append(account: string, build: Build): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
     if (!this.memory.isInDoubt) return this.appendNow(account, build);
     return this.memory.ready().then(
       () => this.appendNow(account, build),
@@ -140,15 +147,15 @@ class StoreAccountLog implements AccountLog {
     );
   }
 
-  private appendNow(account: string, build: Build): Promise<{ entries: Entry[]; view: AccountView }> {
+  private appendNow(account: string, build: Build): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
     return this.memory.work(account, async (state) => {
       const lease = this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
       for (const op of also) {
         if (LOG_NAMESPACES.has(op.ns)) throw new Error(`namespace ${op.ns} is reserved for the account log`);
       }
-      if (lease.standIn !== undefined && drafts.some(isHomeOnly)) throw logErrors('home-only');
-      const payloads = drafts.map(checkDraft);
+      if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
+      const payloads = drafts.map(validateDraftEntry);
       if (payloads.length === 0) {
         await this.deps.store.commit(also);
         return { entries: [], view: state.view };
@@ -170,7 +177,7 @@ class StoreAccountLog implements AccountLog {
     account: string,
     build: Build,
     error: unknown,
-  ): Promise<{ entries: Entry[]; view: AccountView }> {
+  ): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
     const checkEmpty = async (state: AccountState) => {
       this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
@@ -188,11 +195,11 @@ class StoreAccountLog implements AccountLog {
     return this.shareable.ownerOf(id);
   }
 
-  listedFor(whom: string, kind: RecordKind): AsyncIterable<Listed> {
+  listedFor(whom: string, kind: RecordKind): AsyncIterable<SharedRecordRef> {
     return this.shareable.listedFor(whom, kind);
   }
 
-  vector(account: string): Promise<Vector> {
+  vector(account: string): Promise<VersionVector> {
     return this.reader.vector(account);
   }
 
@@ -201,11 +208,11 @@ class StoreAccountLog implements AccountLog {
     return [...new Set(segments.sort((a, b) => b.key.epoch - a.key.epoch).map(({ node }) => node))];
   }
 
-  read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentRun | undefined> {
+  read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentEntryBatch | undefined> {
     return this.reader.run(key, from, maxBytes, through);
   }
 
-  entry(key: SegmentKey, seq: number): Promise<Entry | undefined> {
+  entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
     return this.reader.entry(key, seq);
   }
 
@@ -221,8 +228,8 @@ class StoreAccountLog implements AccountLog {
     return this.reader.writers();
   }
 
-  async receive(run: SegmentRun): Promise<SegmentPosition> {
-    const offered = checkRun(this.deps.trust, run);
+  async receive(run: SegmentEntryBatch): Promise<SegmentPosition> {
+    const offered = authenticateEntryBatch(this.deps.trust, run);
     // Acknowledge and drop the entries. A rejection would block the sender's journal for all other accounts.
     if (this.deps.isErased?.(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
     const take = () => this.memory.work(offered.key.account, (state) => this.storeBatch(state, offered));
@@ -264,42 +271,46 @@ class StoreAccountLog implements AccountLog {
       if (state.segments.size === 0) return;
       state.clock.keepPace();
       // The former home node's apply times may have been ahead of its entries' timestamps.
-      this.times.next(state.clock.lastMs + LEAD_MAX_MS + 1);
+      this.times.next(state.clock.lastMs + TIMESTAMP_LEAD_MS_MAX + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
-      const ops = [...newsOfView(state), putState(state, applied)];
+      const ops = [...takeIndexUpdateOps(state), createAccountStateOp(state, applied)];
       await this.memory.commit(state, undefined, ops);
     });
   }
 
-  onApplied(listener: (applied: Applied) => void): () => void {
+  onApplied(listener: (applied: EntriesAppliedEvent) => void): () => void {
     return this.listeners.add(listener);
   }
 
   private leaseFor(account: string): WriteLease {
     const lease = this.deps.leases.current(account);
-    if (lease === undefined) throw logErrors('not-home', { account });
+    if (lease === undefined) throw accountLogErrors('not-home', { account });
     const sealed = this.sealed.get(account);
-    if (sealed !== undefined && lease.epoch <= sealed) throw logErrors('sealed', { account, epoch: sealed });
+    if (sealed !== undefined && lease.epoch <= sealed) throw accountLogErrors('sealed', { account, epoch: sealed });
     return lease;
   }
 
-  private stageOwn(state: AccountState, lease: WriteLease, payloads: CheckedDraft[]) {
+  private stageOwn(state: AccountState, lease: WriteLease, payloads: ValidatedDraftEntry[]) {
     const key: SegmentKey = { account: state.account, epoch: lease.epoch, writer: this.writer };
-    const segment = state.segments.get(segmentKeyText(key)) ?? this.openSegment(state, key, lease);
+    const segment = state.segments.get(formatSegmentKey(key)) ?? this.openSegment(state, key, lease);
     const chained: ChainedEntry[] = [];
     let { seq, hash } = segment.chain;
     for (const draft of payloads) {
       const envelope = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: ENTRY_VERSION };
       const bytes = encodeEntry(envelope, draft.bytes);
-      hash = chainHash(hash, bytes);
+      hash = extendChainHash(hash, bytes);
       // Decode the payload from its bytes, so that this node applies exactly what other nodes will.
-      chained.push({ entry: entryOf(key, envelope, payloadOf(draft.bytes) as JsonObject), bytes, hash });
+      chained.push({
+        entry: assembleLogEntry(key, envelope, decodeEntryPayload(draft.bytes) as JsonObject),
+        bytes,
+        hash,
+      });
     }
     const entries = chained.map(({ entry }) => entry);
     const applied = this.memory.nextApplied(state);
     const journal = this.ownJournal.add(entries, applied);
-    const { ops, needed } = stage(state, segment, chained, applied);
+    const { ops, needed } = stageEntries(state, segment, chained, applied);
     return { segment, entries, ops: ops.concat(journal), needed };
   }
 
@@ -309,16 +320,16 @@ class StoreAccountLog implements AccountLog {
       base,
       position: { seq: chain.seq, hash: toHex(chain.hash) },
     }));
-    return newSegment(key, { lease: lease.token, node: this.deps.trust.self, base: reduceBase(known) });
+    return createSegmentState(key, { lease: lease.token, node: this.deps.trust.self, base: computeSegmentBase(known) });
   }
 
   /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock. */
-  private async storeBatch(state: AccountState, run: OfferedRun): Promise<SegmentPosition> {
+  private async storeBatch(state: AccountState, run: AuthenticatedEntryBatch): Promise<SegmentPosition> {
     let segment = state.segments.get(run.text);
     // Wait for pending commits, since the comparison reads entries from disk.
     await segment?.committed;
     const { account } = run.key;
-    const decision = await settleRun(run, segment, {
+    const decision = await verifyChainContinuity(run, segment, {
       isOwn: run.key.writer === this.writer && !this.unloaded.has(account),
       entry: (seq) => this.reader.needed(run.key, seq),
     });
@@ -329,7 +340,8 @@ class StoreAccountLog implements AccountLog {
       throw decision.refused;
     }
     this.memory.assertCurrent(state);
-    segment = state.segments.get(run.text) ?? newSegment(run.key, { lease: run.lease, node: run.node, base: run.base });
+    segment =
+      state.segments.get(run.text) ?? createSegmentState(run.key, { lease: run.lease, node: run.node, base: run.base });
     const fresh = this.deps.isErased?.(account) ? [] : decision.fresh;
     if (fresh.length > 0) {
       const target = segment;
@@ -338,7 +350,7 @@ class StoreAccountLog implements AccountLog {
       const entries = fresh.map(({ entry }) => entry);
       const also = this.deps.withReceived?.(run.key, run.node, entries) ?? [];
       const applied = this.memory.nextApplied(state);
-      const { ops, needed } = this.memory.whole(() => stage(state, target, fresh, applied, run.headToken));
+      const { ops, needed } = this.memory.whole(() => stageEntries(state, target, fresh, applied, run.headToken));
       this.needs.tell(needed);
       await this.memory.commit(state, target, [...ops, ...also]);
       this.emit({ account, entries, own: false });
@@ -346,7 +358,7 @@ class StoreAccountLog implements AccountLog {
     return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };
   }
 
-  private emit(applied: Applied): void {
+  private emit(applied: EntriesAppliedEvent): void {
     // The change is already saved, so a listener's error must not fail the append.
     this.listeners.tell(applied, (error) =>
       this.deps.log.error({ account: applied.account, err: error }, 'a listener of the account log failed'),

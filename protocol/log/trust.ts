@@ -2,7 +2,7 @@
 import type { SegmentKey } from '../account/entry.js';
 import type { SegmentHead } from './segment.js';
 
-export interface SegmentTrust {
+export interface SegmentAuthenticator {
   /** PeerId of this node, which signs the heads of its own segments. */
   readonly self: string;
   signHead(head: SegmentHead): string;

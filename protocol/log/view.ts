@@ -6,24 +6,24 @@
  * would otherwise be rewritten 1,000 times.
  */
 import type { ViewChanges } from '../account/changes.js';
-import type { JsonObject, Stamp } from '../account/entry.js';
-import type { MadeFiles } from '../account/kind.js';
-import { KINDS } from '../account/kinds.js';
-import type { Patch, StoredRecord } from '../account/patch.js';
+import type { JsonObject, WriteStamp } from '../account/entry.js';
+import type { JobOutputFiles } from '../account/kind.js';
+import { RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
+import type { RecordPatch, StoredRecord } from '../account/patch.js';
 import type {
   AccountView,
   CollectionRecord,
   DatasetRecord,
   JobRecord,
   RecordKind,
-  Records,
+  RecordsByKind,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
-import type { ChangeTimes } from './change-times.js';
-import { Followers } from './followers.js';
-import { mergePatch, toPlain } from './merge.js';
-import { isItem, type Outline, Outlines, outlineOf } from './outline.js';
-import { ShownTimes } from './shown-times.js';
+import type { ChangeTimestampSource } from './change-times.js';
+import { FutureTimestampMask } from './future-timestamp-mask.js';
+import { mergePatch, toPlainRecord } from './merge.js';
+import { isHistoryItemKind, RecordIndex, type RecordSummary, summariseRecord } from './record-index.js';
+import { ViewChangeTracker } from './view-change-tracker.js';
 
 /** Default number of cached records above which saved ones are evicted. */
 const RECORDS_MAX = 250_000;
@@ -40,35 +40,35 @@ const REVISIONS: ReadonlySet<RecordKind> = new Set(['workflowVersion', 'pageRevi
 
 interface Slot {
   record: StoredRecord;
-  plain?: Records[RecordKind];
+  plain?: RecordsByKind[RecordKind];
   /** The number of the batch that writes the record; 0 when it was read from the disk. */
   batch: number;
 }
 
 /** Index changes that must be written together with the changed records. */
-export interface ViewNews {
-  outlines: Map<string, Map<string, Outline>>;
+export interface PendingIndexUpdates {
+  outlines: Map<string, Map<string, RecordSummary>>;
   /** The last change time of each affected history and collection, keyed by `kind/id`. */
   times: Map<string, number>;
 }
 
 /** The persisted data from which an account's view is opened. */
 export interface StoredView {
-  outlines: Outlines;
+  outlines: RecordIndex;
   times: Map<string, number>;
   /** Reads an indexed record. Throws if it is missing. */
   read: (kind: string, id: string) => StoredRecord;
 }
 
-export class FoldedView implements AccountView {
-  readonly shownTimes = new ShownTimes();
+export class MaterialisedAccountView implements AccountView {
+  readonly shownTimes = new FutureTimestampMask();
   private readonly slots = new Map<string, Map<string, Slot>>();
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
-  private outlines = new Outlines();
-  private changeTracker: Followers | undefined;
+  private outlines = new RecordIndex();
+  private changeTracker: ViewChangeTracker | undefined;
   private times = new Map<string, number>();
-  private news: ViewNews = { outlines: new Map(), times: new Map() };
+  private news: PendingIndexUpdates = { outlines: new Map(), times: new Map() };
   private read: StoredView['read'] | undefined;
   /** The number of the batch that receives new changes. The store saves batches in order. */
   private batch = 1;
@@ -78,7 +78,7 @@ export class FoldedView implements AccountView {
    * saved.
    */
   private pinned = 0;
-  private successor: FoldedView | undefined;
+  private successor: MaterialisedAccountView | undefined;
 
   constructor(
     readonly account: string,
@@ -89,8 +89,12 @@ export class FoldedView implements AccountView {
     for (const { kind, id, applied } of all) this.touch(kind, id, applied, new Set());
   }
 
-  static stored(account: string, { outlines, times, read }: StoredView, recordsMax = RECORDS_MAX): FoldedView {
-    const view = new FoldedView(account);
+  static stored(
+    account: string,
+    { outlines, times, read }: StoredView,
+    recordsMax = RECORDS_MAX,
+  ): MaterialisedAccountView {
+    const view = new MaterialisedAccountView(account);
     view.recordsMax = recordsMax;
     view.outlines = outlines;
     view.times = times;
@@ -107,12 +111,12 @@ export class FoldedView implements AccountView {
    * Forwards all reads to the view that replaced this one after a failed write, so that requests that hold this view
    * see their later writes.
    */
-  supersede(successor: FoldedView): void {
+  supersede(successor: MaterialisedAccountView): void {
     this.successor = successor;
   }
 
   /** Clears the data derived from displayed timestamps if the clock has been corrected. */
-  followClock(times: Pick<ChangeTimes, 'ceiling' | 'next'>): void {
+  followClock(times: Pick<ChangeTimestampSource, 'ceiling' | 'next'>): void {
     if (!this.shownTimes.isOutdated(times.ceiling)) return;
     this.shownTimes.reset(times.next());
     this.changeTracker = undefined;
@@ -132,22 +136,22 @@ export class FoldedView implements AccountView {
 
   get changes(): ViewChanges {
     if (this.successor) return this.successor.changes;
-    this.changeTracker ??= new Followers(this.outlines);
+    this.changeTracker ??= new ViewChangeTracker(this.outlines);
     return this.changeTracker;
   }
 
-  get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined {
+  get<K extends RecordKind>(kind: K, id: string): RecordsByKind[K] | undefined {
     if (this.successor) return this.successor.get(kind, id);
     const outline = this.outlines.get(kind, id);
     if (outline === undefined || outline.hidden) return undefined;
-    return this.plain(kind, outline) as Records[K];
+    return this.plain(kind, outline) as RecordsByKind[K];
   }
 
-  *list<K extends RecordKind>(kind: K): Iterable<Records[K]> {
+  *list<K extends RecordKind>(kind: K): Iterable<RecordsByKind[K]> {
     if (this.successor) return yield* this.successor.list(kind);
     const ids = REVISIONS.has(kind) ? this.inLogOrder(kind) : this.outlines.inOrder(kind);
     const length = ids.length;
-    for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as Records[K];
+    for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as RecordsByKind[K];
   }
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
@@ -224,7 +228,7 @@ export class FoldedView implements AccountView {
   }
 
   /** Merges a patch. Returns the record when the patch changed it. */
-  apply(patch: Patch, stamp: Stamp, applied: number): StoredRecord | undefined {
+  apply(patch: RecordPatch, stamp: WriteStamp, applied: number): StoredRecord | undefined {
     const before = this.storedOf(patch.kind, patch.id);
     const merged = mergePatch(before, patch, stamp);
     if (merged === before) return undefined;
@@ -242,7 +246,7 @@ export class FoldedView implements AccountView {
   }
 
   /** Returns and clears the pending index changes. Call `saved` once they are on disk. */
-  takeNews(): ViewNews {
+  takeNews(): PendingIndexUpdates {
     const { news } = this;
     this.news = { outlines: new Map(), times: new Map() };
     this.batch += 1;
@@ -309,10 +313,13 @@ export class FoldedView implements AccountView {
 
   private reindex(record: StoredRecord): void {
     const { kind, id } = record;
-    const outline = outlineOf(record, (job) => this.storedOf('job', job)?.best.outcome?.value as MadeFiles | undefined);
+    const outline = summariseRecord(
+      record,
+      (job) => this.storedOf('job', job)?.best.outcome?.value as JobOutputFiles | undefined,
+    );
     if (!this.outlines.set(kind, outline)) return;
     const { outlines } = this.news;
-    const ofKind = outlines.get(kind) ?? new Map<string, Outline>();
+    const ofKind = outlines.get(kind) ?? new Map<string, RecordSummary>();
     outlines.set(kind, ofKind.set(id, outline));
   }
 
@@ -338,7 +345,7 @@ export class FoldedView implements AccountView {
   /** Marks an item's former history as changed. An item can move if two writers created it with the same id. */
   private touchFormerHistory({ kind, id, last }: StoredRecord, applied: number): void {
     const history = last.history?.[1];
-    if (!isItem(kind) || typeof history !== 'string') return;
+    if (!isHistoryItemKind(kind) || typeof history !== 'string') return;
     this.changeTracker?.note(kind, id, history);
     this.advanceChangeTime('history', history, applied);
   }
@@ -356,19 +363,19 @@ export class FoldedView implements AccountView {
     if (slot) slot.plain = undefined;
   }
 
-  private plain(kind: RecordKind, outline: Outline): Records[RecordKind] {
+  private plain(kind: RecordKind, outline: RecordSummary): RecordsByKind[RecordKind] {
     const slot = this.slot(kind, outline.id);
     if (slot === undefined) throw new Error(`${kind} ${outline.id} is indexed but has no record`);
     if (slot.plain === undefined) {
-      const plain = toPlain(slot.record) as JsonObject;
+      const plain = toPlainRecord(slot.record) as JsonObject;
       plain.applied = this.shownTimes.notBefore(this.getAppliedTime(slot.record, outline), Number(plain.writtenAt));
       // Entries are validated before they are applied, so a created record has its kind's shape.
-      slot.plain = deepFreeze(plain) as unknown as Records[RecordKind];
+      slot.plain = deepFreeze(plain) as unknown as RecordsByKind[RecordKind];
     }
     return slot.plain;
   }
 
-  private getAppliedTime({ kind, id, applied }: StoredRecord, { from = [] }: Outline): number {
+  private getAppliedTime({ kind, id, applied }: StoredRecord, { from = [] }: RecordSummary): number {
     if (kind !== 'dataset') return Math.max(this.shownTimes.of(applied), this.getChangeTime(`${kind}/${id}`));
     const sources = from.map((name) => {
       const [sourceKind, sourceId] = name.split('/') as [string, string];
@@ -381,7 +388,7 @@ export class FoldedView implements AccountView {
   get appliedMax(): number {
     let max = 0;
     for (const { applied } of this.stored()) max = Math.max(max, applied);
-    for (const kind of Object.keys(KINDS) as RecordKind[])
+    for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[])
       for (const { applied } of this.list(kind)) max = Math.max(max, applied);
     return max;
   }
@@ -402,9 +409,9 @@ export class FoldedView implements AccountView {
 }
 
 /** Returns canonical JSON of all visible records, without `applied`. It is equal on all nodes with the same entries. */
-export function canonicalView(view: AccountView): string {
+export function viewToCanonicalJson(view: AccountView): string {
   const visible: JsonObject = {};
-  for (const kind of Object.keys(KINDS) as RecordKind[]) {
+  for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
     const records: JsonObject = {};
     for (const { applied: _, ...record } of view.list(kind)) records[record.id] = record as unknown as JsonObject;
     visible[kind] = records;

@@ -8,12 +8,12 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
-import { AccountCache, type Purpose } from './account-cache.js';
+import { type AccountAccessMode, AccountCache } from './account-cache.js';
 import type { AccountState, SegmentState } from './account-state.js';
-import type { ChangeTimes } from './change-times.js';
-import { logErrors } from './errors.js';
-import { journalEnd, type OwnJournal } from './own-journal.js';
-import type { RowReader } from './rows.js';
+import type { ChangeTimestampSource } from './change-times.js';
+import { accountLogErrors } from './errors.js';
+import { createJournalEndOp, type LocalWriterJournal } from './own-journal.js';
+import type { LogRowReader } from './rows.js';
 
 /** Maximum attempts per operation. A retry happens only after another failed write. */
 const ATTEMPTS_MAX = 20;
@@ -23,16 +23,16 @@ const ACCOUNT_ID = /^[0-9a-f]{16}$/;
 /** Thrown to restart an operation whose account state was discarded during an await. */
 class StaleStateError extends Error {}
 
-export interface WorkingMemoryDeps {
+export interface AccountStateManagerDeps {
   store: Store;
   clock: Clock;
   log: Logger;
-  rows: RowReader;
-  journal: OwnJournal;
+  rows: LogRowReader;
+  journal: LocalWriterJournal;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-export class WorkingMemory {
+export class AccountStateManager {
   private readonly cache: AccountCache;
   private readonly running = new Set<Promise<unknown>>();
   private readonly unsubscribe: () => void;
@@ -41,7 +41,7 @@ export class WorkingMemory {
   private stopped = false;
 
   constructor(
-    private readonly deps: WorkingMemoryDeps,
+    private readonly deps: AccountStateManagerDeps,
     options: { viewRecordsMax: number },
   ) {
     const { store, clock, log, rows, isErased } = deps;
@@ -73,7 +73,7 @@ export class WorkingMemory {
     this.cache.drop(account);
   }
 
-  get times(): ChangeTimes {
+  get times(): ChangeTimestampSource {
     return this.cache.times;
   }
 
@@ -90,7 +90,7 @@ export class WorkingMemory {
    * Loads and pins an account's state, and runs the callback. The state is guaranteed current until the callback's
    * first await.
    */
-  work<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: Purpose = 'write'): Promise<T> {
+  work<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: AccountAccessMode = 'write'): Promise<T> {
     const promise = this.tryWork(account, run, purpose);
     const settled = promise.then(
       () => {},
@@ -137,8 +137,12 @@ export class WorkingMemory {
     }
   }
 
-  private async tryWork<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: Purpose): Promise<T> {
-    if (this.stopped) throw logErrors('stopped');
+  private async tryWork<T>(
+    account: string,
+    run: (state: AccountState) => Promise<T>,
+    purpose: AccountAccessMode,
+  ): Promise<T> {
+    if (this.stopped) throw accountLogErrors('stopped');
     if (!ACCOUNT_ID.test(account)) throw new Error(`not an account id: ${account}`);
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const state = await this.cache.acquire(account, purpose);
@@ -166,7 +170,7 @@ export class WorkingMemory {
   private async recover(): Promise<void> {
     const { store, log, journal } = this.deps;
     const writer = await journal.drawWriter();
-    await store.commit([journalEnd(writer, 0)]);
+    await store.commit([createJournalEndOp(writer, 0)]);
     // Accounts loaded before the store reopened may lack a batch that did reach the disk.
     this.cache.forget();
     journal.goOnAs(writer);

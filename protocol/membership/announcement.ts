@@ -6,14 +6,14 @@
 import { z } from 'zod';
 import { networkSchema } from '../trust/credential.js';
 import { peerIdSchema, type Signer } from '../trust/identity.js';
-import { openToken, signToken } from '../trust/signed.js';
+import { signToken, verifySignedToken } from '../trust/signed.js';
 import { GOSSIP_BYTES_MAX } from '../wire/limits.js';
 import { membershipErrors } from './errors.js';
 import { NODE_STATES } from './heartbeat.js';
 
 const KIND = 'announcement';
 
-export const FOLLOWERS_MAX = 16;
+export const ANNOUNCED_LOG_PARTNERS_MAX = 16;
 
 const count = z.number().int().nonnegative();
 
@@ -34,15 +34,15 @@ const announcementSchema = z.object({
   publicUrl: z.string().max(512).nullable(),
   addresses: z.array(z.string().min(1).max(512)).max(32),
   capacityBytes: count,
-  /** Free space. Announced again only after a significant change; see `isOtherSpace`. */
+  /** Free space. Announced again only after a significant change; see `isSignificantFreeSpaceChange`. */
   freeBytes: count,
   version: z.string().min(1).max(64),
   /** The member's up-to-date log partners, whose copies readers trust while it is down. Absent before 0.3.0. */
-  followers: z.array(peerIdSchema).max(FOLLOWERS_MAX).optional(),
+  followers: z.array(peerIdSchema).max(ANNOUNCED_LOG_PARTNERS_MAX).optional(),
 });
 type AnnouncementPayload = z.output<typeof announcementSchema>;
 
-export interface Announcement extends Omit<AnnouncementPayload, 'network'> {
+export interface MemberAnnouncement extends Omit<AnnouncementPayload, 'network'> {
   peer: string;
 }
 
@@ -55,8 +55,8 @@ export function issueAnnouncement(signer: Signer, fields: AnnouncementPayload): 
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, or `membership/malformed-change` if it is for
  * another network
  */
-export function openAnnouncement(token: string, network: string): Announcement {
-  const { payload, signer } = openToken(token, KIND, announcementSchema);
+export function verifyMemberAnnouncement(token: string, network: string): MemberAnnouncement {
+  const { payload, signer } = verifySignedToken(token, KIND, announcementSchema);
   const { network: found, ...fields } = payload;
   if (found !== network) throw membershipErrors('malformed-change', { reason: 'it belongs to another network' });
   return { peer: signer, ...fields };
@@ -77,19 +77,19 @@ export const accusationSchema = z.object({
   /** Whether the accuser's wait for a refutation has timed out. */
   isDead: z.boolean(),
 });
-export type Accusation = z.output<typeof accusationSchema>;
+export type PeerFailureAccusation = z.output<typeof accusationSchema>;
 
 const changeSchema = z.union([
   z.object({ announcement: z.string().min(1).max(GOSSIP_BYTES_MAX) }),
   z.object({ accusation: accusationSchema }),
 ]);
-export type Change = z.output<typeof changeSchema>;
+export type MembershipGossipMessage = z.output<typeof changeSchema>;
 
-export function changesTopic(network: string): string {
+export function membershipGossipTopic(network: string): string {
   return `/galaxy/${network}/changes/1`;
 }
 
-export function encodeChange(change: Change): Uint8Array {
+export function encodeMembershipGossip(change: MembershipGossipMessage): Uint8Array {
   return Buffer.from(JSON.stringify(change));
 }
 
@@ -97,7 +97,7 @@ export function encodeChange(change: Change): Uint8Array {
  * Parses a membership gossip message.
  * @throws `membership/malformed-change`
  */
-export function decodeChange(bytes: Uint8Array): Change {
+export function decodeMembershipGossip(bytes: Uint8Array): MembershipGossipMessage {
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));
@@ -112,6 +112,6 @@ export function decodeChange(bytes: Uint8Array): Change {
 /**
  * Whether free space differs by more than about a fifth from the last reported value, and so should be reported again.
  */
-export function isOtherSpace(reportedBytes: number, bytes: number): boolean {
+export function isSignificantFreeSpaceChange(reportedBytes: number, bytes: number): boolean {
   return Math.abs(Math.log2((bytes + 1) / (reportedBytes + 1))) > 0.25;
 }

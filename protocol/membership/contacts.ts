@@ -5,17 +5,17 @@
  * contact of about fifty members. Ring neighbours or plain XOR distance would form cliques that trap messages.
  */
 
-export const CONTACTS = 50;
+export const GOSSIP_CONTACT_COUNT = 50;
 /** Minimum number of contacts in other institutions, so that an institution's outage is noticed from outside. */
 const OUTSIDERS = 10;
 /**
  * Maximum number of contacts, including unresponsive ones, which are still tried but do not count towards the target.
  */
-const TRIED_MAX = 2 * CONTACTS;
+const TRIED_MAX = 2 * GOSSIP_CONTACT_COUNT;
 
 const INDEX_RANGE = 2 ** 20;
 
-export interface Candidate {
+export interface GossipContactCandidate {
   peer: string;
   /** The peer's failure domain, which is its institution. */
   domain: string;
@@ -24,10 +24,10 @@ export interface Candidate {
 }
 
 /** Returns a node's contacts, closest first. Unhealthy members are included but do not count towards `count`. */
-export function chooseContacts(
-  self: Pick<Candidate, 'peer' | 'domain'>,
-  members: readonly Candidate[],
-  count = CONTACTS,
+export function chooseGossipContacts(
+  self: Pick<GossipContactCandidate, 'peer' | 'domain'>,
+  members: readonly GossipContactCandidate[],
+  count = GOSSIP_CONTACT_COUNT,
 ): string[] {
   const others = members.filter(({ peer }) => peer !== self.peer);
   if (others.length <= count) return others.map(({ peer }) => peer);
@@ -38,7 +38,7 @@ export function chooseContacts(
   let healthy = 0;
   let outsiders = 0;
   for (const rank of ranked) {
-    const candidate = others[rank % INDEX_RANGE] as Candidate;
+    const candidate = others[rank % INDEX_RANGE] as GossipContactCandidate;
     const isOutside = candidate.domain !== self.domain;
     const isWanted = healthy < count || (isOutside && outsiders < Math.min(OUTSIDERS, count));
     if (!isWanted) continue;

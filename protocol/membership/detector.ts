@@ -14,14 +14,14 @@
  * Indirect probes (ping-req) are omitted because refutation gives the same result, and phi-accrual because operators
  * cannot follow its decisions.
  */
-import type { Accusation } from './announcement.js';
-import { type Liveness, newObserver, type ObserverHealth, observerTick } from './liveness.js';
+import type { PeerFailureAccusation } from './announcement.js';
+import { createObserverHealth, type Liveness, type ObserverHealth, updateObserverHealth } from './liveness.js';
 
 /** How often `tick` is called, ms. */
 export const DETECTOR_TICK_MS = 250;
 const PROBE_EVERY_MS = 1000;
 /** Probe timeout, after which the peer is accused. This also limits the supported round-trip time. */
-export const PROBE_MS = 1500;
+export const LIVENESS_PROBE_TIMEOUT_MS = 1500;
 /** Time that a suspect has to refute, given enough accusers. With a single accuser it is four times as long. */
 const REFUTE_MS = { refused: 1500, silent: 3000 };
 const ALONE_FACTOR = 4;
@@ -47,7 +47,7 @@ const COMPARE_EVERY_MS = 60_000;
 const COMPARED_FIRST = 3;
 
 /** The fields of a member's own announcement that the detector uses. */
-export interface Word {
+export interface MemberLivenessClaim {
   peer: string;
   boot: number;
   refutation: number;
@@ -60,9 +60,9 @@ export interface Word {
   silenceMs?: number | undefined;
 }
 
-export type Effect =
+export type FailureDetectorAction =
   | { do: 'probe'; peer: string }
-  | { do: 'accuse'; accusation: Accusation }
+  | { do: 'accuse'; accusation: PeerFailureAccusation }
   /** Exchange announcements and accusations with this member, in case gossip missed some. */
   | { do: 'compare'; peer: string }
   /** Announce this node with a refutation number greater than `above`. */
@@ -73,7 +73,7 @@ export type Effect =
 
 interface Suspicion {
   accusers: Set<string>;
-  cause: Accusation['cause'];
+  cause: PeerFailureAccusation['cause'];
   /** Whether another member has already declared the suspect dead. */
   isSure: boolean;
   /** When the suspicion began, in the detector's local time. */
@@ -81,7 +81,7 @@ interface Suspicion {
 }
 
 interface Member {
-  word: Word;
+  word: MemberLivenessClaim;
   liveness: Liveness;
   reason: string;
   suspicion: Suspicion | undefined;
@@ -97,13 +97,13 @@ interface Contact {
   answeredAt: number;
 }
 
-export interface DetectorOptions {
+export interface FailureDetectorOptions {
   self: string;
   /** Returns a uniform random number in [0, 1). */
   random: () => number;
 }
 
-export class Detector {
+export class FailureDetector {
   private readonly members = new Map<string, Member>();
   private readonly suspects = new Set<string>();
   /** Members that are dead or have left, and so do not count as possible accusers. */
@@ -123,19 +123,19 @@ export class Detector {
   private warned = { at: Number.NEGATIVE_INFINITY, slowUntil: 0 };
 
   constructor(
-    private readonly options: DetectorOptions,
+    private readonly options: FailureDetectorOptions,
     nowMs: number,
   ) {
-    this.observer = newObserver(nowMs);
+    this.observer = createObserverHealth(nowMs);
   }
 
   /** Whether an announcement is newer than the known one. The gossip validator relays only those that are. */
-  isNews({ peer, boot, sequence }: Word): boolean {
+  isNews({ peer, boot, sequence }: MemberLivenessClaim): boolean {
     const known = this.members.get(peer)?.word;
     return known === undefined || boot > known.boot || (boot === known.boot && sequence > known.sequence);
   }
 
-  announced(word: Word): Effect[] {
+  announced(word: MemberLivenessClaim): FailureDetectorAction[] {
     if (word.peer === this.options.self || !this.isNews(word)) return [];
     const before = this.members.get(word.peer);
     const isRefuted =
@@ -152,7 +152,7 @@ export class Detector {
   }
 
   /** Whether an accusation adds new information. Those that do not are not relayed. */
-  isAccusationNews(by: string, accusation: Accusation): boolean {
+  isAccusationNews(by: string, accusation: PeerFailureAccusation): boolean {
     const { peer, boot, refutation, isDead } = accusation;
     if (peer === this.options.self) return true;
     const member = this.members.get(peer);
@@ -165,7 +165,7 @@ export class Detector {
     return isDead || (suspicion.accusers.size < this.enough() && !suspicion.accusers.has(by));
   }
 
-  accused(by: string, accusation: Accusation): Effect[] {
+  accused(by: string, accusation: PeerFailureAccusation): FailureDetectorAction[] {
     const { peer, refutation, cause, isDead } = accusation;
     if (peer === this.options.self) return [{ do: 'refute', above: refutation }];
     if (!this.isAccusationNews(by, accusation)) return [];
@@ -183,7 +183,7 @@ export class Detector {
     this.contacts = new Set(contacts);
   }
 
-  connected(peer: string): Effect[] {
+  connected(peer: string): FailureDetectorAction[] {
     this.visited.delete(peer);
     this.connections.set(peer, { probedAt: this.localMs, askedAt: undefined, answeredAt: this.localMs });
     this.answeredAt = this.localMs;
@@ -199,13 +199,13 @@ export class Detector {
   }
 
   /** Accuses a contact whose connection closed and could not be re-established. */
-  lost(peer: string, cause: Accusation['cause']): Effect[] {
+  lost(peer: string, cause: PeerFailureAccusation['cause']): FailureDetectorAction[] {
     const member = this.members.get(peer);
     if (member === undefined || !this.contacts.has(peer) || this.connections.has(peer)) return [];
     return this.accuse(member, cause);
   }
 
-  answered(peer: string): Effect[] {
+  answered(peer: string): FailureDetectorAction[] {
     const contact = this.connections.get(peer);
     if (contact === undefined) return [];
     contact.askedAt = undefined;
@@ -228,9 +228,9 @@ export class Detector {
   }
 
   /** Advances the timers and returns the due effects. Call it every `DETECTOR_TICK_MS` with the monotonic time. */
-  tick(nowMs: number): Effect[] {
+  tick(nowMs: number): FailureDetectorAction[] {
     const elapsedMs = nowMs - this.observer.tickAt;
-    this.observer = observerTick(this.observer, nowMs, DETECTOR_TICK_MS);
+    this.observer = updateObserverHealth(this.observer, nowMs, DETECTOR_TICK_MS);
     this.localMs += Math.min(elapsedMs, 1.5 * DETECTOR_TICK_MS);
     const effects = this.warn(nowMs);
     if (this.localMs - this.probedAt >= PROBE_EVERY_MS) {
@@ -245,7 +245,8 @@ export class Detector {
     for (const [peer, contact] of this.connections) {
       if (contact.askedAt === undefined) continue;
       const member = this.members.get(peer);
-      if (this.localMs - contact.askedAt < PROBE_MS * (this.timeoutFactor + this.slowness(member))) continue;
+      if (this.localMs - contact.askedAt < LIVENESS_PROBE_TIMEOUT_MS * (this.timeoutFactor + this.slowness(member)))
+        continue;
       contact.askedAt = undefined;
       if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
     }
@@ -253,12 +254,12 @@ export class Detector {
     return effects;
   }
 
-  get(peer: string): { liveness: Liveness; reason: string; word: Word } | undefined {
+  get(peer: string): { liveness: Liveness; reason: string; word: MemberLivenessClaim } | undefined {
     return this.members.get(peer);
   }
 
   /** Returns accusations for all suspect and dead members, to send to another peer. */
-  accusations(): Accusation[] {
+  accusations(): PeerFailureAccusation[] {
     return [...this.suspects, ...this.gone]
       .flatMap((peer) => this.members.get(peer) ?? [])
       .filter(({ liveness }) => liveness === 'dead' || liveness === 'suspect')
@@ -276,10 +277,13 @@ export class Detector {
 
   /** Whether no contact has responded recently, which suggests that this node is the isolated one. */
   private get isCutOff(): boolean {
-    return this.contacts.size >= CUT_OFF_FROM && this.localMs - this.answeredAt >= PROBE_MS * this.timeoutFactor;
+    return (
+      this.contacts.size >= CUT_OFF_FROM &&
+      this.localMs - this.answeredAt >= LIVENESS_PROBE_TIMEOUT_MS * this.timeoutFactor
+    );
   }
 
-  private updateClaim(member: Member, word: Word): void {
+  private updateClaim(member: Member, word: MemberLivenessClaim): void {
     if (word.boot !== member.word.boot) member.slowUntil = 0;
     else if (word.refutation > member.word.refutation) member.slowUntil = addRefutation(member.slowUntil, this.localMs);
     member.word = word;
@@ -289,7 +293,7 @@ export class Detector {
    * Refutes pre-emptively when this process keeps lagging. Uses real time, since peers' timers keep running during a
    * local pause.
    */
-  private warn(nowMs: number): Effect[] {
+  private warn(nowMs: number): FailureDetectorAction[] {
     this.lateTicks = this.observer.lateAt === nowMs ? this.lateTicks + 1 : 0;
     const { at, slowUntil } = this.warned;
     if (this.lateTicks < STARVED_FROM || nowMs - at < WARN_EVERY_MS) return [];
@@ -303,13 +307,13 @@ export class Detector {
     return SLOW_STEP * Math.max(0, recentRefutations(member?.slowUntil ?? 0, this.localMs) - 1);
   }
 
-  private compare(peer: string): Effect[] {
+  private compare(peer: string): FailureDetectorAction[] {
     this.comparedAt = this.localMs;
     this.compared += 1;
     return [{ do: 'compare', peer }];
   }
 
-  private accuse(member: Member, cause: Accusation['cause']): Effect[] {
+  private accuse(member: Member, cause: PeerFailureAccusation['cause']): FailureDetectorAction[] {
     if (member.liveness === 'left' || member.liveness === 'dead') return [];
     if (cause === 'silent' && this.isCutOff) return [];
     const { self } = this.options;
@@ -320,7 +324,12 @@ export class Detector {
     return effects;
   }
 
-  private suspect(member: Member, by: string, cause: Accusation['cause'], isSure: boolean): Effect[] {
+  private suspect(
+    member: Member,
+    by: string,
+    cause: PeerFailureAccusation['cause'],
+    isSure: boolean,
+  ): FailureDetectorAction[] {
     const suspicion = member.suspicion ?? { accusers: new Set(), cause, isSure: false, since: this.localMs };
     member.suspicion = suspicion;
     if (suspicion.accusers.size < this.enough()) suspicion.accusers.add(by);
@@ -332,11 +341,11 @@ export class Detector {
   }
 
   /** Probes a suspect, and declares it dead when its timeout expires unless it has responded to this node. */
-  private checkSuspect(member: Member): Effect[] {
+  private checkSuspect(member: Member): FailureDetectorAction[] {
     const suspicion = member.suspicion as Suspicion;
     const { peer } = member.word;
     const contact = this.connections.get(peer);
-    const effects: Effect[] = [];
+    const effects: FailureDetectorAction[] = [];
     if (contact !== undefined && contact.askedAt === undefined && this.localMs - contact.probedAt >= DOUBT_EVERY_MS) {
       effects.push(...this.probe(peer));
     }
@@ -371,7 +380,7 @@ export class Detector {
     return Math.max(1, Math.min(ACCUSERS_ENOUGH, this.members.size - this.gone.size));
   }
 
-  private setLiveness(member: Member, to: Liveness, reason: string, isNew = false): Effect[] {
+  private setLiveness(member: Member, to: Liveness, reason: string, isNew = false): FailureDetectorAction[] {
     const from = isNew ? undefined : member.liveness;
     if (to !== 'suspect') {
       member.suspicion = undefined;
@@ -385,7 +394,7 @@ export class Detector {
     return [{ do: 'tell', peer: member.word.peer, from, to, reason }];
   }
 
-  private probe(peer: string): Effect[] {
+  private probe(peer: string): FailureDetectorAction[] {
     const contact = this.connections.get(peer);
     if (contact === undefined || contact.askedAt !== undefined) return [];
     contact.askedAt = this.localMs;
@@ -418,6 +427,6 @@ function addRefutation(slowUntil: number, now: number): number {
   return Math.min(Math.max(slowUntil, now) + REMEMBERED_MS, now + REMEMBERED_MAX * REMEMBERED_MS);
 }
 
-function accusationOf({ word }: Member, cause: Accusation['cause'], isDead: boolean): Accusation {
+function accusationOf({ word }: Member, cause: PeerFailureAccusation['cause'], isDead: boolean): PeerFailureAccusation {
   return { peer: word.peer, boot: word.boot, refutation: word.refutation, cause, isDead };
 }

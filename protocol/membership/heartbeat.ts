@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { locationSchema, timeSchema } from '../trust/credential.js';
 import { peerIdSchema } from '../trust/identity.js';
-import { CLOCK_SKEW_MAX_MS, DIGEST_BYTES_MAX } from '../wire/limits.js';
+import { CLOCK_SKEW_MAX_MS, HEARTBEAT_DIGEST_BYTES_MAX } from '../wire/limits.js';
 import { membershipErrors } from './errors.js';
 
 /** The states that a node reports for itself. Its liveness is determined by its peers (liveness.ts). */
@@ -14,7 +14,7 @@ export type NodeState = (typeof NODE_STATES)[number];
 
 const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 
-export const digestSchema = z.object({
+export const gossipHeartbeatSchema = z.object({
   peerId: peerIdSchema,
   /** Increases with each start of the process. */
   boot: count,
@@ -42,11 +42,11 @@ export const digestSchema = z.object({
   /** Set if the sender uses announcements (announcement.ts) and needs no heartbeats. Older versions omit it. */
   announces: z.boolean().optional(),
 });
-export type Digest = z.output<typeof digestSchema>;
+export type GossipHeartbeat = z.output<typeof gossipHeartbeatSchema>;
 
-export function encodeDigest(digest: Digest): Uint8Array {
-  const bytes = Buffer.from(JSON.stringify(digestSchema.parse(digest)));
-  if (bytes.byteLength > DIGEST_BYTES_MAX)
+export function encodeHeartbeat(digest: GossipHeartbeat): Uint8Array {
+  const bytes = Buffer.from(JSON.stringify(gossipHeartbeatSchema.parse(digest)));
+  if (bytes.byteLength > HEARTBEAT_DIGEST_BYTES_MAX)
     throw new Error(`a heartbeat of ${bytes.byteLength} bytes exceeds the size limit`);
   return bytes;
 }
@@ -55,23 +55,26 @@ export function encodeDigest(digest: Digest): Uint8Array {
  * Parses a heartbeat.
  * @throws `membership/malformed-digest`
  */
-export function decodeDigest(bytes: Uint8Array): Digest {
+export function decodeHeartbeat(bytes: Uint8Array): GossipHeartbeat {
   const malformed = (reason: string) => membershipErrors('malformed-digest', { reason });
-  if (bytes.byteLength > DIGEST_BYTES_MAX) throw malformed(`it is too large (${bytes.byteLength} bytes)`);
+  if (bytes.byteLength > HEARTBEAT_DIGEST_BYTES_MAX) throw malformed(`it is too large (${bytes.byteLength} bytes)`);
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch {
     throw malformed('it is not JSON');
   }
-  const parsed = digestSchema.safeParse(value);
+  const parsed = gossipHeartbeatSchema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0];
   throw malformed(`${issue?.path.join('.') || 'it'}: ${issue?.message ?? 'not valid'}`);
 }
 
 /** Whether heartbeat `a` is newer than `b`, by boot and sequence number. */
-export function isNewer(a: Pick<Digest, 'boot' | 'sequence'>, b: Pick<Digest, 'boot' | 'sequence'>): boolean {
+export function isNewerHeartbeat(
+  a: Pick<GossipHeartbeat, 'boot' | 'sequence'>,
+  b: Pick<GossipHeartbeat, 'boot' | 'sequence'>,
+): boolean {
   return a.boot > b.boot || (a.boot === b.boot && a.sequence > b.sequence);
 }
 
@@ -87,24 +90,24 @@ export function gossipIntervalMs(members: number): number {
   return members <= 50 ? 2000 : members * 40;
 }
 
-export type DigestVerdict =
-  | { verdict: 'accept'; digest: Digest }
+export type HeartbeatValidationResult =
+  | { verdict: 'accept'; digest: GossipHeartbeat }
   | { verdict: 'ignore' | 'reject'; reason: string; peer?: string };
 
 /** Validates a gossiped heartbeat: rejects what no honest member would send, and ignores what may just be stale. */
-export function judgeDigest(
+export function validateHeartbeat(
   from: string,
   bytes: Uint8Array,
   known: {
     admits: (peer: string) => boolean;
-    last: (peer: string) => Pick<Digest, 'boot' | 'sequence'> | undefined;
+    last: (peer: string) => Pick<GossipHeartbeat, 'boot' | 'sequence'> | undefined;
     now: number;
   },
-): DigestVerdict {
+): HeartbeatValidationResult {
   if (!known.admits(from)) return { verdict: 'ignore', reason: 'not a member', peer: from };
-  let digest: Digest;
+  let digest: GossipHeartbeat;
   try {
-    digest = decodeDigest(bytes);
+    digest = decodeHeartbeat(bytes);
   } catch (error) {
     return { verdict: 'reject', reason: (error as Error).message, peer: from };
   }
@@ -113,6 +116,7 @@ export function judgeDigest(
     return { verdict: 'ignore', reason: 'its clock is off', peer: from };
   }
   const last = known.last(from);
-  if (last !== undefined && !isNewer(digest, last)) return { verdict: 'ignore', reason: 'not newer', peer: from };
+  if (last !== undefined && !isNewerHeartbeat(digest, last))
+    return { verdict: 'ignore', reason: 'not newer', peer: from };
   return { verdict: 'accept', digest };
 }

@@ -10,7 +10,7 @@ import { gossipIntervalMs } from './heartbeat.js';
 /** A peer's liveness. `left` means that it departed deliberately and is not expected back. */
 export type Liveness = 'alive' | 'suspect' | 'dead' | 'left';
 
-export interface Judgement {
+export interface LivenessAssessment {
   liveness: Liveness;
   /** A readable explanation, for the peer list and the log. */
   reason: string;
@@ -35,17 +35,17 @@ export interface ObserverHealth {
 
 const SCORE_MAX = 8;
 
-export function peerParameters(members: number): LivenessParameters {
+export function getLivenessTimeouts(members: number): LivenessParameters {
   const timeoutMs = Math.max(5000, 4 * gossipIntervalMs(members));
   return { timeoutMs, suspicionMs: timeoutMs };
 }
 
-export function newObserver(nowMs: number): ObserverHealth {
+export function createObserverHealth(nowMs: number): ObserverHealth {
   return { score: 0, tickAt: nowMs, lateAt: nowMs };
 }
 
 /** Updates the local health score on each tick of a timer with period `intervalMs`. */
-export function observerTick(health: ObserverHealth, nowMs: number, intervalMs: number): ObserverHealth {
+export function updateObserverHealth(health: ObserverHealth, nowMs: number, intervalMs: number): ObserverHealth {
   const lateMs = nowMs - health.tickAt - intervalMs;
   if (lateMs <= intervalMs / 2) return { ...health, score: Math.max(0, health.score - 1), tickAt: nowMs };
   const missed = 1 + Math.floor(lateMs / intervalMs);
@@ -53,12 +53,12 @@ export function observerTick(health: ObserverHealth, nowMs: number, intervalMs: 
 }
 
 /** Determines a peer's liveness from the time of its last message. All times are local monotonic milliseconds. */
-export function judge(
+export function assessLiveness(
   heardAt: number,
   nowMs: number,
   parameters: LivenessParameters,
   observer: ObserverHealth,
-): Judgement {
+): LivenessAssessment {
   const silentMs = Math.max(0, nowMs - heardAt);
   // Count only the silence since this process last lagged.
   const provenMs = Math.max(0, nowMs - Math.max(heardAt, observer.lateAt));

@@ -5,20 +5,20 @@
 import type { Logger } from '../runtime/logging/logger.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { PEERS_MAX } from '../wire/limits.js';
-import { type Digest, isNewer } from './heartbeat.js';
+import { type GossipHeartbeat, isNewerHeartbeat } from './heartbeat.js';
 import {
-  type Judgement,
-  judge,
+  assessLiveness,
+  createObserverHealth,
+  getLivenessTimeouts,
   type Liveness,
+  type LivenessAssessment,
   type LivenessParameters,
-  newObserver,
   type ObserverHealth,
-  observerTick,
-  peerParameters,
+  updateObserverHealth,
 } from './liveness.js';
 
 export interface PeerRecord {
-  digest: Digest;
+  digest: GossipHeartbeat;
   /** When the last heartbeat arrived, on the local monotonic clock. */
   heardAt: number;
   liveness: Liveness;
@@ -37,18 +37,18 @@ export interface PeerChange {
   /** The new liveness. Undefined if the peer was removed from the table. */
   to: Liveness | undefined;
   reason: string;
-  digest: Digest;
+  digest: GossipHeartbeat;
 }
 
 export interface PeerTableOptions {
   /** How often `tick` is called, ms. */
   tickMs: number;
   peersMax?: number;
-  /** Returns the timeouts for a given network size. Defaults to `peerParameters`. */
+  /** Returns the timeouts for a given network size. Defaults to `getLivenessTimeouts`. */
   parameters?: (members: number) => LivenessParameters;
 }
 
-export type Hearing = 'new' | 'newer' | 'restarted' | 'stale';
+export type HeartbeatUpdateResult = 'new' | 'newer' | 'restarted' | 'stale';
 
 export class PeerTable {
   private readonly peers = new Map<string, PeerRecord>();
@@ -61,15 +61,15 @@ export class PeerTable {
     private readonly options: PeerTableOptions,
     nowMs: number,
   ) {
-    this.observer = newObserver(nowMs);
+    this.observer = createObserverHealth(nowMs);
     this.max = options.peersMax ?? PEERS_MAX;
   }
 
   /** Records a validated heartbeat. One that is not newer than the last is ignored. */
-  hear(digest: Digest, nowMs: number): Hearing {
+  hear(digest: GossipHeartbeat, nowMs: number): HeartbeatUpdateResult {
     const peer = digest.peerId;
     const before = this.peers.get(peer);
-    if (before !== undefined && !isNewer(digest, before.digest)) return 'stale';
+    if (before !== undefined && !isNewerHeartbeat(digest, before.digest)) return 'stale';
     // Delete and reinsert, so that the map stays in least-recently-seen order.
     this.peers.delete(peer);
     this.peers.set(peer, { digest, heardAt: nowMs, liveness: 'alive', reason: 'heard' });
@@ -82,7 +82,7 @@ export class PeerTable {
 
   /** Re-evaluates the liveness of all peers. Call it every `tickMs`. */
   tick(nowMs: number): void {
-    this.observer = observerTick(this.observer, nowMs, this.options.tickMs);
+    this.observer = updateObserverHealth(this.observer, nowMs, this.options.tickMs);
     for (const [peer, record] of this.peers) {
       const assessment = this.judge(record, nowMs);
       const from = record.liveness;
@@ -99,7 +99,7 @@ export class PeerTable {
   }
 
   /** Returns the numbers of a peer's last heartbeat, for the gossip validator. */
-  last(peer: string): Pick<Digest, 'boot' | 'sequence'> | undefined {
+  last(peer: string): Pick<GossipHeartbeat, 'boot' | 'sequence'> | undefined {
     return this.peers.get(peer)?.digest;
   }
 
@@ -108,7 +108,7 @@ export class PeerTable {
   }
 
   /** Returns the heartbeats of the peers that are alive and serving. */
-  serving(): Digest[] {
+  serving(): GossipHeartbeat[] {
     return [...this.peers.values()]
       .filter((record) => record.liveness === 'alive' && record.digest.state === 'serving')
       .map((record) => record.digest);
@@ -149,9 +149,9 @@ export class PeerTable {
     return this.listeners.add(listener);
   }
 
-  private judge(record: PeerRecord, nowMs: number): Judgement {
-    const parameters = (this.options.parameters ?? peerParameters)(this.peers.size + 1);
-    const assessment = judge(record.heardAt, nowMs, parameters, this.observer);
+  private judge(record: PeerRecord, nowMs: number): LivenessAssessment {
+    const parameters = (this.options.parameters ?? getLivenessTimeouts)(this.peers.size + 1);
+    const assessment = assessLiveness(record.heardAt, nowMs, parameters, this.observer);
     if (record.digest.state !== 'drained' || assessment.liveness === 'alive') return assessment;
     return { ...assessment, liveness: 'left', reason: 'it was drained and has left' };
   }

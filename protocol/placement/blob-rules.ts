@@ -4,11 +4,11 @@
  * holds a blob without its owner's log asks the repository for the owners.
  */
 import { BLOBS_PAGE_MAX, type BlobOwner, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
-import { below, LOG_NAMESPACE } from '../log/namespaces.js';
+import { keyRangeUnder, LOG_NAMESPACE } from '../log/namespaces.js';
 import type { Store } from '../runtime/store/store.js';
 import type { PlacementPolicy } from './policy.js';
 
-export interface BlobRule {
+export interface BlobPlacementRule {
   /** The institution that the blob must not leave, if only local-only accounts reference it. */
   localTo: string | undefined;
   /** The institutions of the blob's owners. */
@@ -18,7 +18,7 @@ export interface BlobRule {
   whyNot(peer: string): string | undefined;
 }
 
-export interface BlobRulesDeps {
+export interface BlobPlacementRulesDeps {
   policy: PlacementPolicy;
   store: Pick<Store, 'iterate'>;
   /** Asks the repository for the owners of a page of blobs. Absent on the repository itself. */
@@ -29,19 +29,19 @@ export interface BlobRulesDeps {
   producersOf?(blob: string): AsyncIterable<string>;
 }
 
-const UNKNOWN_OWNER: BlobRule = {
+const UNKNOWN_OWNER: BlobPlacementRule = {
   localTo: undefined,
   isUnknown: true,
   whyNot: () => "the file's owner is unknown because the repository cannot be reached",
 };
 
-export class BlobRules {
+export class BlobPlacementRules {
   readonly policy: PlacementPolicy;
   /** The next owner query, which collects blobs while the previous one is in progress. */
   private nextQuery: { blobs: string[]; owners: Promise<BlobOwner[][]> } | undefined;
   private lastQuery: Promise<unknown> = Promise.resolve();
 
-  constructor(private readonly deps: BlobRulesDeps) {
+  constructor(private readonly deps: BlobPlacementRulesDeps) {
     this.policy = deps.policy;
   }
 
@@ -52,7 +52,7 @@ export class BlobRules {
   async localOwners(blob: string): Promise<BlobOwner[]> {
     const { policy, store } = this.deps;
     const [needing, former] = [new Map<string, BlobOwner>(), new Map<string, BlobOwner>()];
-    for await (const [key, endedAt] of store.iterate(LOG_NAMESPACE.blob, below(blob))) {
+    for await (const [key, endedAt] of store.iterate(LOG_NAMESPACE.blob, keyRangeUnder(blob))) {
       const [, account = ''] = key.split('/');
       await policy.learn(account);
       const origin = policy.originOf(account);
@@ -105,8 +105,8 @@ export class BlobRules {
   }
 
   /** Returns the placement rule of each blob. The map is empty in a network without rules. */
-  async of(blobs: readonly string[]): Promise<Map<string, BlobRule>> {
-    const rules = new Map<string, BlobRule>();
+  async of(blobs: readonly string[]): Promise<Map<string, BlobPlacementRule>> {
+    const rules = new Map<string, BlobPlacementRule>();
     if (this.policy.isUnused) return rules;
     const unknown: string[] = [];
     for (const blob of blobs) {
@@ -142,7 +142,7 @@ export class BlobRules {
     return this.ruleFor(all).whyNot(peer);
   }
 
-  ruleFor(owners: readonly BlobOwner[]): BlobRule {
+  ruleFor(owners: readonly BlobOwner[]): BlobPlacementRule {
     const { policy } = this;
     const first = owners.find(({ account }) => policy.isLocalHere(account)) ?? owners[0];
     const isLocal = first !== undefined && owners.every((owner) => policy.isLocalOnly(owner));
@@ -158,7 +158,7 @@ export class BlobRules {
    * Returns this institution's strictest rule, for a blob that no log references. It may be the output of an abandoned
    * job.
    */
-  private ruleForUnnamed(): BlobRule {
+  private ruleForUnnamed(): BlobPlacementRule {
     const account = [...this.policy.rules.accounts.keys()].find((one) => this.policy.isLocalHere(one));
     return this.ruleFor([account === undefined ? this.policy.ownUsers : { account }]);
   }

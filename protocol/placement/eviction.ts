@@ -5,14 +5,14 @@
 import { z } from 'zod';
 import type { BlobStore } from '../blobs/blob.js';
 import { placementCalls, placementErrors } from '../calls/placement.js';
-import { deleteLog, filesInLog } from '../erasure/log-rows.js';
+import { deleteAccountLog, listBlobsInLog } from '../erasure/log-rows.js';
 import type { AccountLog } from '../log/account-log.js';
-import { NOTES_NAMESPACE } from '../ops/usage/notes.js';
-import { deleteRows, rowsOf } from '../runtime/store/delete-rows.js';
+import { USAGE_CHECKPOINT_NAMESPACE } from '../ops/usage/checkpoints.js';
+import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
 import { readJson, type Store } from '../runtime/store/store.js';
-import { Turns } from '../runtime/waiting/turns.js';
-import { answer } from '../wire/rpc.js';
-import type { BlobRules } from './blob-rules.js';
+import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
+import { defineRpcHandler } from '../wire/rpc.js';
+import type { BlobPlacementRules } from './blob-rules.js';
 import type { PlacementPolicy } from './policy.js';
 
 export const EVICTED_NAMESPACE = 'placement.evicted';
@@ -53,8 +53,8 @@ export class EvictedLogs {
   }
 }
 
-export interface EvictionDeps {
-  blobRules: BlobRules;
+export interface LocalOnlyDataEvictorDeps {
+  blobRules: BlobPlacementRules;
   evicted: EvictedLogs;
   store: Store;
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
@@ -71,12 +71,12 @@ export interface EvictionDeps {
   };
 }
 
-export class Eviction {
-  private readonly locks = new Turns();
+export class LocalOnlyDataEvictor {
+  private readonly locks = new KeyedMutex();
   /** Whether the store must be compacted, because it still contains the content of erased small files. */
   private needsCompaction = false;
 
-  constructor(private readonly deps: EvictionDeps) {}
+  constructor(private readonly deps: LocalOnlyDataEvictorDeps) {}
 
   /** Finishes any erasure that a crash interrupted. */
   async start(): Promise<void> {
@@ -85,10 +85,10 @@ export class Eviction {
 
   answers() {
     return [
-      answer(placementCalls.evictFiles, ({ account, blobs }, { peer }) =>
+      defineRpcHandler(placementCalls.evictFiles, ({ account, blobs }, { peer }) =>
         this.ifAllowed(account, peer, async () => ({ shared: await this.evictFiles(account, blobs) })),
       ),
-      answer(placementCalls.evictLog, async ({ account, vector }, { peer }) => {
+      defineRpcHandler(placementCalls.evictLog, async ({ account, vector }, { peer }) => {
         await this.ifAllowed(account, peer, (serial) => this.evictLog(account, vector, serial));
         if ((await this.deps.isErasedAtStandby?.()) === false) {
           throw placementErrors('not-yet', { reason: "the coordinator's standby has not erased its copy" });
@@ -107,7 +107,7 @@ export class Eviction {
     const rule = blobRules.policy.ruleOf(account);
     if (!rule?.isLocalOnly)
       throw placementErrors('not-yet', { reason: 'the local-only rule has not been received yet' });
-    for await (const blob of filesInLog(store, account)) await this.evictFiles(account, [blob]);
+    for await (const blob of listBlobsInLog(store, account)) await this.evictFiles(account, [blob]);
     const vector = Object.entries(await log().vector(account)).map(([name, { seq }]) => [name, seq] as const);
     await this.evictLog(account, Object.fromEntries(vector), rule.serial);
   }
@@ -163,9 +163,9 @@ export class Eviction {
     const { store, log, usage, node, evicted } = this.deps;
     await log().unload?.(account);
     await node?.forget(account);
-    await deleteLog(store, account);
+    await deleteAccountLog(store, account);
     await usage.refresh();
-    await deleteRows(store, NOTES_NAMESPACE, rowsOf(account));
+    await deleteRows(store, USAGE_CHECKPOINT_NAMESPACE, keyRangeForId(account));
     this.needsCompaction = false;
     await store.compact?.([]);
     await evicted.set(account, { ...begun, isFinished: true });

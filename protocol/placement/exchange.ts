@@ -5,19 +5,19 @@
 import { placementCalls, RULES_PAGE_MAX } from '../calls/placement.js';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
-import { Background, type Part } from '../runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Host } from '../runtime/p2p/host.js';
-import { pauseAfter } from '../runtime/waiting/backoff.js';
-import { orAborted } from '../runtime/waiting/deadline.js';
-import { Turns } from '../runtime/waiting/turns.js';
-import { LIMITS } from '../wire/limits.js';
-import { answer, call, serveCalls } from '../wire/rpc.js';
+import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
+import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
+import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
+import { PROTOCOL_LIMITS } from '../wire/limits.js';
+import { callPeer, defineRpcHandler, serveCalls } from '../wire/rpc.js';
 import type { PlacementRules } from './rules.js';
 
 const RETRY = { firstMs: 250, mostMs: 30_000 };
 
-export interface RuleExchangeDeps {
+export interface PlacementRuleExchangeDeps {
   host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
   rules: PlacementRules;
   /** Handlers for the protocol's other calls. */
@@ -26,21 +26,21 @@ export interface RuleExchangeDeps {
   log: Logger;
 }
 
-export class RuleExchange implements Part {
+export class PlacementRuleExchange implements LifecycleService {
   /** The revision that each peer has received on its present connection. */
   private readonly sent = new Map<string, number>();
   private readonly updating = new Set<string>();
-  private readonly locks = new Turns();
-  private readonly background: Background;
+  private readonly locks = new KeyedMutex();
+  private readonly background: BackgroundTasks;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: RuleExchangeDeps) {
-    this.background = new Background(deps);
+  constructor(private readonly deps: PlacementRuleExchangeDeps) {
+    this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
     const { host, rules, answers } = this.deps;
-    const take = answer(placementCalls.rules, async ({ tokens }) => {
+    const take = defineRpcHandler(placementCalls.rules, async ({ tokens }) => {
       await rules.merge(tokens);
       return { digest: rules.digest };
     });
@@ -73,7 +73,7 @@ export class RuleExchange implements Part {
   /** Resolves when the peer has stored the rules, or is too old to know them. Senders call it so that rules arrive before data. */
   async tell(peer: string, signal: AbortSignal): Promise<void> {
     if (!this.isCurrent(peer))
-      await orAborted(
+      await raceWithAbortSignal(
         this.locks.take(peer, () => this.send(peer, signal)),
         signal,
       );
@@ -91,7 +91,7 @@ export class RuleExchange implements Part {
       for (let failures = 0; !signal.aborted && host.isConnected(peer) && !this.isCurrent(peer); ) {
         await this.tell(peer, signal).catch((error: unknown) => {
           log.debug({ peer, reason: describeError(error) }, 'failed to send placement rules; will retry');
-          return sleep(clock, pauseAfter(failures++, RETRY), signal).catch(() => {});
+          return sleep(clock, getExponentialDelayMs(failures++, RETRY), signal).catch(() => {});
         });
       }
       this.updating.delete(peer);
@@ -107,7 +107,7 @@ export class RuleExchange implements Part {
     try {
       // Start with an empty page to compare digests, since a connecting peer usually has all rules already.
       for (const tokens of since === undefined && pages.length > 1 ? [[], ...pages] : pages) {
-        if ((await call(host, peer, placementCalls.rules, { tokens }, signal)).digest === digest) break;
+        if ((await callPeer(host, peer, placementCalls.rules, { tokens }, signal)).digest === digest) break;
       }
     } catch (error) {
       if (!isDomainError(error, 'host/not-supported')) throw error;
@@ -120,7 +120,7 @@ function pagesOf(tokens: readonly string[]): string[][] {
   const pages: string[][] = [];
   let chars = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
-    if (chars > LIMITS.placement.messageBytesMax / 8 || pages.at(-1)?.length === RULES_PAGE_MAX) {
+    if (chars > PROTOCOL_LIMITS.placement.messageBytesMax / 8 || pages.at(-1)?.length === RULES_PAGE_MAX) {
       pages.push([]);
       chars = 0;
     }

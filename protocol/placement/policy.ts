@@ -4,31 +4,31 @@
  * rules, the member list and the account's leases.
  */
 import { type BlobOwner, placementErrors } from '../calls/placement.js';
-import { below, LOG_NAMESPACE } from '../log/namespaces.js';
-import { segmentRow } from '../log/rows.js';
+import { keyRangeUnder, LOG_NAMESPACE } from '../log/namespaces.js';
+import { segmentRowSchema } from '../log/rows.js';
 import { readJson, type Store } from '../runtime/store/store.js';
-import { checkSegmentLease } from '../trust/guest-lease.js';
+import type { CoordinatorListEntry } from '../trust/coordinator-list.js';
 import { isInstitutionLog } from '../trust/institution.js';
 import type { MemberList } from '../trust/members.js';
-import type { RosterSeat } from '../trust/roster.js';
-import { nodeNumberOf } from '../wire/ids.js';
-import { isUpgradedVersion } from '../wire/versions.js';
-import { latestRule, type PlacementRules } from './rules.js';
+import { checkSegmentLease } from '../trust/temporary-home-lease.js';
+import { getNodeNumberFromId } from '../wire/ids.js';
+import { isAtLeastVersion030 } from '../wire/versions.js';
 import {
-  type Institutions,
-  intersection,
-  type NodeFacts,
-  type OwnerFacts,
-  whyNotAtStandby,
-  whyNotHeld,
-  whyNotHosted,
-} from './verdict.js';
+  findHostingRuleViolation,
+  findStandbyRuleViolation,
+  findStorageRuleViolation,
+  type InstitutionAllowList,
+  intersectAllowLists,
+  type PlacementNodeInfo,
+  type PlacementOwnerInfo,
+} from './decisions.js';
+import { getLatestAccountRule, type PlacementRules } from './rules.js';
 
 export interface PlacementNetwork {
   members: Pick<MemberList, 'coordinator' | 'institutionOf' | 'byNumber' | 'version'>;
   statusOf(peer: string): { state: string; version?: string | undefined } | undefined;
   /** The coordinator's standby. Only the coordinator sends data to it. */
-  standby?(): Pick<RosterSeat, 'peerId' | 'institution'> | undefined;
+  standby?(): Pick<CoordinatorListEntry, 'peerId' | 'institution'> | undefined;
 }
 
 export interface PlacementDeps {
@@ -50,7 +50,7 @@ interface MemberIndex {
 }
 
 /** An account, with the node that created it if the caller knows that. */
-export type Owner = string | BlobOwner;
+export type AccountOrBlobOwner = string | BlobOwner;
 
 export class PlacementPolicy {
   readonly self: string;
@@ -75,20 +75,20 @@ export class PlacementPolicy {
   }
 
   /** Whether the peer may hold the account's data. Call `learn` first unless this node is the account's home. */
-  mayPlace(owner: Owner, peer: string): boolean {
+  mayPlace(owner: AccountOrBlobOwner, peer: string): boolean {
     return this.whyNot(owner, peer) === undefined;
   }
 
-  whyNot(owner: Owner, peer: string): string | undefined {
+  whyNot(owner: AccountOrBlobOwner, peer: string): string | undefined {
     if (this.isUnused) return undefined;
     const standby = this.network?.standby?.();
-    if (peer === standby?.peerId) return whyNotAtStandby(this.factsOf(owner), standby.institution);
+    if (peer === standby?.peerId) return findStandbyRuleViolation(this.factsOf(owner), standby.institution);
     const isRepository = peer === this.network?.members.coordinator;
-    return whyNotHeld(this.factsOf(owner), isRepository ? 'repository' : this.getNodeInfo(owner, peer));
+    return findStorageRuleViolation(this.factsOf(owner), isRepository ? 'repository' : this.getNodeInfo(owner, peer));
   }
 
-  whyNotHome(owner: Owner, peer: string): string | undefined {
-    return this.isUnused ? undefined : whyNotHosted(this.factsOf(owner), this.getNodeInfo(owner, peer));
+  whyNotHome(owner: AccountOrBlobOwner, peer: string): string | undefined {
+    return this.isUnused ? undefined : findHostingRuleViolation(this.factsOf(owner), this.getNodeInfo(owner, peer));
   }
 
   /**
@@ -109,10 +109,10 @@ export class PlacementPolicy {
     if (this.isUnused || this.network === undefined || this.origins.has(account)) return;
     const { coordinator } = this.network.members;
     for await (const [, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, {
-      ...below(account),
+      ...keyRangeUnder(account),
       reverse: true,
     })) {
-      const { lease } = checkSegmentLease(segmentRow.parse(readJson(bytes)).lease, { coordinator });
+      const { lease } = checkSegmentLease(segmentRowSchema.parse(readJson(bytes)).lease, { coordinator });
       const origin = lease.epoch === 0 ? lease.node : lease.origin;
       if (origin === undefined) continue;
       this.origins.set(account, origin);
@@ -120,14 +120,14 @@ export class PlacementPolicy {
     }
   }
 
-  originOf(owner: Owner): string | undefined {
+  originOf(owner: AccountOrBlobOwner): string | undefined {
     if (typeof owner !== 'string') return owner.origin ?? this.originOf(owner.account);
     // An institution's log follows the rules of the nodes that write it; its id contains no node number.
     if (isInstitutionLog(owner)) return this.origins.get(owner);
     return (
       this.origins.get(owner) ??
       this.deps.originOf?.(owner) ??
-      this.network?.members.byNumber(nodeNumberOf(owner))?.peerId
+      this.network?.members.byNumber(getNodeNumberFromId(owner))?.peerId
     );
   }
 
@@ -142,19 +142,19 @@ export class PlacementPolicy {
 
   knowsRules(peer: string): boolean {
     if (peer === this.self || peer === this.network?.members.coordinator) return true;
-    return isUpgradedVersion(this.network?.statusOf(peer)?.version);
+    return isAtLeastVersion030(this.network?.statusOf(peer)?.version);
   }
 
   /** The account's rule, if it is or ever was local-only. Rules that another institution signed are ignored. */
-  ruleOf(owner: Owner): ReturnType<typeof latestRule> {
+  ruleOf(owner: AccountOrBlobOwner): ReturnType<typeof getLatestAccountRule> {
     const signed = this.rules.accounts.get(typeof owner === 'string' ? owner : owner.account);
     if (signed === undefined) return undefined;
     const institution = this.institutionOfPeer(this.originOf(owner));
     const counts = (signer: string) => institution === undefined || this.institutionOfPeer(signer) === institution;
-    return latestRule([...signed].filter(([signer]) => counts(signer)));
+    return getLatestAccountRule([...signed].filter(([signer]) => counts(signer)));
   }
 
-  isLocalOnly(owner: Owner): boolean {
+  isLocalOnly(owner: AccountOrBlobOwner): boolean {
     return this.ruleOf(owner)?.isLocalOnly ?? false;
   }
 
@@ -168,7 +168,7 @@ export class PlacementPolicy {
     return false;
   }
 
-  factsOf(owner: Owner): OwnerFacts {
+  factsOf(owner: AccountOrBlobOwner): PlacementOwnerInfo {
     const rule = this.ruleOf(owner);
     const institution = this.institutionOfPeer(this.originOf(owner) ?? rule?.signer);
     return { institution, maySendTo: this.maySendTo(institution), isLocalOnly: rule?.isLocalOnly ?? false };
@@ -178,16 +178,16 @@ export class PlacementPolicy {
    * Returns the institutions to which an institution's data may be sent. Rules of departed nodes apply until a
    * remaining node signs its own.
    */
-  maySendTo(institution: string | undefined): Institutions {
+  maySendTo(institution: string | undefined): InstitutionAllowList {
     const signers = institution === undefined ? [] : (this.index()?.signers.get(institution) ?? []);
     const listOf = (peer: string) => this.rules.nodes.get(peer)?.maySendTo ?? null;
     const remaining = signers.filter(
       (peer) => !['drained', 'revoked'].includes(this.network?.statusOf(peer)?.state ?? ''),
     );
-    return intersection(remaining.map(listOf)) ?? intersection(signers.map(listOf));
+    return intersectAllowLists(remaining.map(listOf)) ?? intersectAllowLists(signers.map(listOf));
   }
 
-  private getNodeInfo(owner: Owner, peer: string): NodeFacts {
+  private getNodeInfo(owner: AccountOrBlobOwner, peer: string): PlacementNodeInfo {
     const { mayHoldFrom = null, hosts = null } = this.rules.nodes.get(peer) ?? {};
     const isOrigin = peer === (this.originOf(owner) ?? this.ruleOf(owner)?.signer);
     return {

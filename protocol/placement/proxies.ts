@@ -1,7 +1,7 @@
 /** Decides which members may proxy an account's requests. The proxy, the coordinator and the home all apply these rules. */
 import { defineErrors } from '../runtime/errors.js';
 import type { MemberList } from '../trust/members.js';
-import type { Owner, PlacementPolicy } from './policy.js';
+import type { AccountOrBlobOwner, PlacementPolicy } from './policy.js';
 
 export const entranceErrors = defineErrors('entrance', {
   'not-approved': {
@@ -56,13 +56,13 @@ export class ProxyRules {
    * Whether the peer may proxy for this account. Entrances may for all users, and other nodes only for their own
    * institution's.
    */
-  isProxyFor(owner: Owner | undefined, peer: string): boolean {
+  isProxyFor(owner: AccountOrBlobOwner | undefined, peer: string): boolean {
     if (this.isEntrance(peer)) return true;
     const institution = owner === undefined ? undefined : this.deps.placement.factsOf(owner).institution;
     return institution !== undefined && institution === this.deps.members.institutionOf(peer);
   }
 
-  allowsEveryEntrance(owner: Owner): boolean {
+  allowsEveryEntrance(owner: AccountOrBlobOwner): boolean {
     const { members, placement } = this.deps;
     return members.list().every(({ entrance, peerId }) => !entrance || placement.whyNot(owner, peerId) === undefined);
   }
@@ -71,13 +71,19 @@ export class ProxyRules {
    * Returns an error if placement rules forbid this proxy. A proxy can read the traffic, so the rules for holding a
    * copy apply.
    */
-  refusal(owner: Owner, peer: string, homeUrl: string | null | undefined): Error | undefined {
+  refusal(owner: AccountOrBlobOwner, peer: string, homeUrl: string | null | undefined): Error | undefined {
     const reason = this.deps.placement.whyNot(owner, peer);
-    return reason === undefined ? undefined : forbiddenProxy(this.deps.members.institutionOf(peer), reason, homeUrl);
+    return reason === undefined
+      ? undefined
+      : createForbiddenProxyError(this.deps.members.institutionOf(peer), reason, homeUrl);
   }
 }
 
-export function forbiddenProxy(node: string | undefined, reason: string, homeUrl: string | null | undefined): Error {
+export function createForbiddenProxyError(
+  node: string | undefined,
+  reason: string,
+  homeUrl: string | null | undefined,
+): Error {
   const address = homeUrl ?? 'a node of your own institution';
   return entranceErrors('forbidden', { node: node ?? 'this server', reason, address });
 }

@@ -7,43 +7,48 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { placementErrors } from '../calls/placement.js';
-import { entityId, time } from '../calls/shapes.js';
+import { entityId, unixMillisSchema } from '../calls/shapes.js';
 import type { Store } from '../runtime/store/store.js';
-import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { Signer } from '../trust/identity.js';
-import { openToken, signToken } from '../trust/signed.js';
+import { signToken, verifySignedToken } from '../trust/signed.js';
 
 export const RULES_NAMESPACE = 'placement.rule';
 const KIND = 'placement';
 const RULE_CHARS_MAX = 64 * 2 ** 20;
 
 const institutions = z.array(z.string()).readonly().nullable();
-const nodeRule = z.object({ maySendTo: institutions, mayHoldFrom: institutions, hosts: institutions, serial: time });
-const accountRule = z.object({ account: entityId, isLocalOnly: z.boolean(), serial: time });
+const nodeRule = z.object({
+  maySendTo: institutions,
+  mayHoldFrom: institutions,
+  hosts: institutions,
+  serial: unixMillisSchema,
+});
+const accountRule = z.object({ account: entityId, isLocalOnly: z.boolean(), serial: unixMillisSchema });
 const rule = z.union([accountRule, nodeRule]);
 
-export type NodeRule = z.output<typeof nodeRule>;
-export type AccountRule = z.output<typeof accountRule>;
+export type NodePlacementRule = z.output<typeof nodeRule>;
+export type AccountPlacementRule = z.output<typeof accountRule>;
 
 interface SignedRule {
   key: string;
   token: string;
   signer: string;
-  payload: NodeRule | AccountRule;
+  payload: NodePlacementRule | AccountPlacementRule;
 }
 
 export class PlacementRules {
   /** Each node's rule, by PeerId. */
-  readonly nodes = new Map<string, NodeRule>();
+  readonly nodes = new Map<string, NodePlacementRule>();
   /** Account rules, by account and then by signer. */
-  readonly accounts = new Map<string, Map<string, AccountRule>>();
+  readonly accounts = new Map<string, Map<string, AccountPlacementRule>>();
   /** Number of rules that this process has loaded or received. 0 in a network without rules. */
   revision = 0;
   private readonly signed = new Map<string, SignedRule & { revision: number }>();
   private readonly tokens = new Set<string>();
   private readonly listeners = new Listeners();
-  private readonly writing = new Limit(1);
+  private readonly writing = new Semaphore(1);
   private chars = 0;
   private cachedDigest: string | undefined;
 
@@ -52,7 +57,7 @@ export class PlacementRules {
   static async open(store: Pick<Store, 'iterate' | 'commit'>): Promise<PlacementRules> {
     const rules = new PlacementRules(store);
     for await (const [, bytes] of store.iterate(RULES_NAMESPACE))
-      rules.put(openRule(Buffer.from(bytes).toString('utf8')));
+      rules.put(verifyPlacementRule(Buffer.from(bytes).toString('utf8')));
     return rules;
   }
 
@@ -70,7 +75,11 @@ export class PlacementRules {
    * Signs and stores a rule. Its serial is the current time, raised above any earlier rule's, so a wrong clock cannot
    * make a rule permanent.
    */
-  issue(signer: Signer, content: Omit<NodeRule, 'serial'> | Omit<AccountRule, 'serial'>, now: number): Promise<void> {
+  issue(
+    signer: Signer,
+    content: Omit<NodePlacementRule, 'serial'> | Omit<AccountPlacementRule, 'serial'>,
+    now: number,
+  ): Promise<void> {
     return this.writing.run(() => {
       const earlier =
         'account' in content
@@ -83,7 +92,7 @@ export class PlacementRules {
 
   /**
    * Verifies signed rules and stores those that are new.
-   * @throws `placement/too-many-rules`, and the errors of `openToken`
+   * @throws `placement/too-many-rules`, and the errors of `verifySignedToken`
    */
   merge(tokens: readonly string[]): Promise<void> {
     return this.writing.run(() => this.save(tokens));
@@ -95,7 +104,7 @@ export class PlacementRules {
 
   private async save(tokens: readonly string[]): Promise<void> {
     const fresh = new Map<string, SignedRule>();
-    for (const one of tokens.filter((token) => !this.tokens.has(token)).map(openRule)) {
+    for (const one of tokens.filter((token) => !this.tokens.has(token)).map(verifyPlacementRule)) {
       if (supersedes(one, fresh.get(one.key) ?? this.signed.get(one.key))) fresh.set(one.key, one);
     }
     if (fresh.size === 0) return;
@@ -119,14 +128,16 @@ export class PlacementRules {
 }
 
 /** The latest of an account's rules, with its signer. Of two with the same serial, the stricter one wins. */
-export function latestRule(rules: Iterable<[string, AccountRule]>): (AccountRule & { signer: string }) | undefined {
+export function getLatestAccountRule(
+  rules: Iterable<[string, AccountPlacementRule]>,
+): (AccountPlacementRule & { signer: string }) | undefined {
   return Array.from(rules, ([signer, one]) => ({ ...one, signer })).sort(
     (a, b) => b.serial - a.serial || Number(b.isLocalOnly) - Number(a.isLocalOnly),
   )[0];
 }
 
-export function openRule(token: string): SignedRule {
-  const { payload, signer } = openToken(token, KIND, rule);
+export function verifyPlacementRule(token: string): SignedRule {
+  const { payload, signer } = verifySignedToken(token, KIND, rule);
   return { key: `${signer}/${'account' in payload ? payload.account : ''}`, token, signer, payload };
 }
 

@@ -58,7 +58,7 @@ export function parseCidr(text: string): Cidr {
 }
 
 /** Schema for an option that holds an IP address or CIDR range. */
-export const addressRange = z
+export const addressRangeSchema = z
   .string()
   .refine(isCidr, 'must be an IP address or CIDR range, for example 192.0.2.0/24 or 2001:db8::/32');
 
@@ -72,12 +72,12 @@ function isCidr(text: string): boolean {
 }
 
 /** Whether the text is a valid IP address in one of the ranges. */
-export function isAmong(text: string, ranges: readonly Cidr[]): boolean {
+export function isAddressInRanges(text: string, ranges: readonly Cidr[]): boolean {
   const address = ranges.length === 0 ? undefined : parseAddress(text);
-  return address !== undefined && ranges.some((range) => contains(range, address));
+  return address !== undefined && ranges.some((range) => cidrContains(range, address));
 }
 
-export function contains(cidr: Cidr, address: IpAddress): boolean {
+export function cidrContains(cidr: Cidr, address: IpAddress): boolean {
   if (cidr.bits !== address.bits) return false;
   const shift = BigInt(cidr.bits - cidr.prefix);
   return cidr.value >> shift === address.value >> shift;
@@ -87,12 +87,12 @@ export function contains(cidr: Cidr, address: IpAddress): boolean {
  * Returns the client's IP address: the rightmost address in `X-Forwarded-For` that is not a trusted proxy. Anything
  * further left could be forged.
  */
-export function clientAddress(
+export function resolveClientAddress(
   remote: string,
   forwardedFor: string | string[] | undefined,
   trusted: readonly Cidr[],
 ): string {
-  const isTrusted = (text: string): boolean => isAmong(text, trusted);
+  const isTrusted = (text: string): boolean => isAddressInRanges(text, trusted);
   if (forwardedFor === undefined || !isTrusted(remote)) return remote;
   const hops = String(forwardedFor)
     .split(',')
@@ -108,7 +108,7 @@ export function clientAddress(
 }
 
 /** Returns the key that identifies a client machine: its IPv4 address or IPv6 /64. Other text is returned unchanged. */
-export function clientOf(address: string): string {
+export function getClientNetworkKey(address: string): string {
   const parsed = parseAddress(address);
   if (parsed === undefined) return address;
   return parsed.bits === 32 ? String(parsed.value) : `${parsed.value >> 64n}/64`;
@@ -124,10 +124,10 @@ export function isLoopbackHost(host: string): boolean {
 
 /** Whether this is an address of the public Internet, and not a private, loopback or reserved one. */
 export function isPublicAddress(text: string): boolean {
-  return parseAddress(text) !== undefined && ipaddr.process(bareAddress(text)).range() === 'unicast';
+  return parseAddress(text) !== undefined && ipaddr.process(normaliseIpAddress(text)).range() === 'unicast';
 }
 
 /** A valid address without brackets and zone. An IPv4 address that is mapped into IPv6 becomes plain IPv4. */
-export function bareAddress(text: string): string {
+export function normaliseIpAddress(text: string): string {
   return ipaddr.process(text.replace(/^\[|\]$|%.*/g, '')).toString();
 }

@@ -43,12 +43,12 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 }
 
 /** Yields to the event loop. Used to break up long computations. */
-export function nextTurn(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
 /** A signal that aborts after `ms` of real time, or with any of the given signals: for tests and small programs. */
-export function deadline(ms: number, ...signals: (AbortSignal | undefined)[]): AbortSignal {
+export function createTimeoutSignal(ms: number, ...signals: (AbortSignal | undefined)[]): AbortSignal {
   const given = signals.filter((signal): signal is AbortSignal => signal !== undefined);
   return AbortSignal.any([AbortSignal.timeout(ms), ...given]);
 }

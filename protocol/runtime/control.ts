@@ -10,11 +10,11 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type Clock, systemClock } from './clock.js';
-import { CONTROL_SOCKET, DataFolder, folderErrors, isForbidden, outsideSocketName } from './data-folder.js';
-import { DomainError, defineErrors, describeError, type ErrorData, toldError } from './errors.js';
-import type { Part } from './lifecycle.js';
+import { CONTROL_SOCKET, DataFolder, folderErrors, getFallbackSocketName, isPermissionError } from './data-folder.js';
+import { createPreformattedError, DomainError, defineErrors, describeError, type ErrorData } from './errors.js';
+import type { LifecycleService } from './lifecycle.js';
 import type { Logger } from './logging/logger.js';
-import { check, sentenceOf } from './text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from './text/schema-messages.js';
 import { waitAtMost, within } from './waiting/deadline.js';
 
 const QUERY_TIMEOUT_MS = 20_000;
@@ -57,10 +57,10 @@ export const controlErrors = defineErrors('control', {
   },
 });
 
-export type Progress = (progress: Record<string, unknown>) => void;
+export type ControlProgressCallback = (progress: Record<string, unknown>) => void;
 export type ControlHandler = (
   args: Record<string, unknown>,
-  progress: Progress,
+  progress: ControlProgressCallback,
   signal: AbortSignal,
 ) => Promise<unknown>;
 
@@ -93,7 +93,7 @@ const STOP_WAIT_MS = 5000;
 const SOCKET_PATH_MAX = 100;
 const NEWLINE = 0x0a;
 
-export class ControlServer implements Part {
+export class ControlServer implements LifecycleService {
   private server: Server | undefined;
   private readonly sockets = new Set<Socket>();
   private readonly pending = new Set<Promise<void>>();
@@ -207,7 +207,7 @@ export async function callControl(
   folder: string,
   command: string,
   args: Record<string, unknown>,
-  onProgress: Progress = () => {},
+  onProgress: ControlProgressCallback = () => {},
   signal?: AbortSignal,
 ): Promise<unknown> {
   const lock = DataFolder.running(folder);
@@ -236,7 +236,7 @@ export async function callControl(
       if ('progress' in parsed.data) return onProgress(parsed.data.progress);
       if ('error' in parsed.data) {
         const { code, message, mend, data } = parsed.data.error;
-        return settle(() => reject(toldError({ code, message, mend, data: data as ErrorData })));
+        return settle(() => reject(createPreformattedError({ code, message, mend, data: data as ErrorData })));
       }
       const { result } = parsed.data;
       settle(() => resolve(result));
@@ -250,7 +250,7 @@ export async function callControl(
     socket.on('error', (cause) =>
       settle(() => {
         if (connected) reject(controlErrors('broken', {}, { cause }));
-        else if (isForbidden(cause)) reject(folderErrors('no-permission', { folder }, { cause }));
+        else if (isPermissionError(cause)) reject(folderErrors('no-permission', { folder }, { cause }));
         else reject(controlErrors('not-running', { folder, copy: '' }));
       }),
     );
@@ -275,7 +275,7 @@ export async function callControl(
  * Like `callControl`, with a timeout, for commands that should respond immediately.
  * @throws `control/silent`, or the errors of `callControl`
  */
-export function askControl(
+export function callControlWithTimeout(
   folder: string,
   command: string,
   clock: Clock = systemClock,
@@ -327,8 +327,8 @@ function parseRequest(text: string): z.output<typeof request> {
   } catch (error) {
     throw controlErrors('malformed', { reason: 'it is not JSON' }, { cause: error });
   }
-  const { data, problem } = check(request, value);
-  if (problem !== undefined) throw controlErrors('malformed', { reason: sentenceOf(problem) });
+  const { data, problem } = validateWithSchema(request, value);
+  if (problem !== undefined) throw controlErrors('malformed', { reason: formatSchemaProblem(problem) });
   return data;
 }
 
@@ -340,7 +340,7 @@ function socketPath(folder: string): string {
   const inside = join(folder, CONTROL_SOCKET);
   if (Buffer.byteLength(inside) <= SOCKET_PATH_MAX) return inside;
   const { uid, outside } = privateFolder();
-  const path = join(outside, outsideSocketName(folder));
+  const path = join(outside, getFallbackSocketName(folder));
   if (Buffer.byteLength(path) > SOCKET_PATH_MAX) {
     throw controlErrors('cannot-listen', {
       path,
@@ -370,7 +370,7 @@ function privateFolder(): { uid: number; outside: string } {
  * Returns the temporary folder for control sockets whose data folder path is too long. Creates it early if needed,
  * because only an existing folder can be hidden from jobs, which may start before the socket opens.
  */
-export function outsideSocketFolder(folder: string): string {
+export function prepareFallbackSocketFolder(folder: string): string {
   try {
     socketPath(folder);
   } catch {

@@ -23,7 +23,7 @@ import {
 import { basename, dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { defineErrors, isDomainError } from './errors.js';
-import { check, sentenceOf } from './text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from './text/schema-messages.js';
 
 export const folderErrors = defineErrors('folder', {
   'not-initialised': {
@@ -185,13 +185,13 @@ export class DataFolder {
   /** The process that runs on this folder, or undefined. */
   static running(path: string): LockInfo | undefined {
     const lock = readLock(resolve(path));
-    return lock !== undefined && isAlive(lock) && isLockOf(lock, resolve(path)) ? lock : undefined;
+    return lock !== undefined && isLockOwnerAlive(lock) && isLockOf(lock, resolve(path)) ? lock : undefined;
   }
 
   /** If this folder is a copy, returns the live process that its copied lock file refers to. */
   static runningOnOriginal(path: string): LockInfo | undefined {
     const lock = readLock(resolve(path));
-    return lock !== undefined && isAlive(lock) && !isLockOf(lock, resolve(path)) ? lock : undefined;
+    return lock !== undefined && isLockOwnerAlive(lock) && !isLockOf(lock, resolve(path)) ? lock : undefined;
   }
 
   /**
@@ -203,7 +203,7 @@ export class DataFolder {
     if (other !== undefined && other.pid !== process.pid) {
       throw folderErrors('in-use', { folder: this.path, pid: other.pid, kind: this.info.kind });
     }
-    this.lockStarted = processStart(process.pid) ?? startedAt;
+    this.lockStarted = getProcessStartTime(process.pid) ?? startedAt;
     this.writeLock({});
     this.locked = true;
     return this;
@@ -321,7 +321,7 @@ const LISTED_FILES_MAX = 3;
  * Checks that a prospective data folder contains only the expected files.
  * @throws `folder/not-empty`, `folder/unwritable`
  */
-export function refuseForeign(path: string, expected: readonly string[], kind: FolderKind): void {
+export function assertNoUnexpectedFiles(path: string, expected: readonly string[], kind: FolderKind): void {
   const folder = resolve(path);
   let names: string[];
   try {
@@ -354,7 +354,7 @@ function readInfo(folder: string): FolderInfo | undefined {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return undefined;
     // Permission and path errors do not mean that the file is damaged.
-    if (isForbidden(error)) throw folderErrors('no-permission', { folder }, { cause: error });
+    if (isPermissionError(error)) throw folderErrors('no-permission', { folder }, { cause: error });
     if (code === 'ENOTDIR' || code === 'ELOOP' || code === 'ENAMETOOLONG') {
       throw folderErrors('unwritable', { folder, reason: message }, { cause: error });
     }
@@ -371,8 +371,8 @@ function readInfo(folder: string): FolderInfo | undefined {
   if (format.success && format.data.format > FOLDER_FORMAT) {
     throw folderErrors('newer', { folder, found: format.data.format, format: FOLDER_FORMAT });
   }
-  const { data, problem } = check(folderFile, parsed);
-  if (problem !== undefined) throw folderErrors('damaged', { file, reason: sentenceOf(problem) });
+  const { data, problem } = validateWithSchema(folderFile, parsed);
+  if (problem !== undefined) throw folderErrors('damaged', { file, reason: formatSchemaProblem(problem) });
   return data;
 }
 
@@ -386,12 +386,12 @@ function readLock(folder: string): LockInfo | undefined {
     return lock.success ? lock.data : undefined;
   } catch (cause) {
     // Without read permission, it is unknown whether a process is running.
-    if (isForbidden(cause)) throw folderErrors('no-permission', { folder }, { cause });
+    if (isPermissionError(cause)) throw folderErrors('no-permission', { folder }, { cause });
     return undefined;
   }
 }
 
-export function isForbidden(error: unknown): boolean {
+export function isPermissionError(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === 'EACCES' || code === 'EPERM';
 }
@@ -404,7 +404,7 @@ function isLockOf({ folder: number, control }: LockInfo, folder: string): boolea
   if (number !== undefined) return number === getFolderInode(folder);
   if (control === undefined) return true;
   if (basename(control) !== CONTROL_SOCKET) {
-    return [folder, realpathSync(folder)].some((path) => basename(control) === outsideSocketName(path));
+    return [folder, realpathSync(folder)].some((path) => basename(control) === getFallbackSocketName(path));
   }
   return !existsSync(dirname(control)) || getFolderInode(dirname(control)) === getFolderInode(folder);
 }
@@ -419,13 +419,13 @@ function getFolderInode(folder: string): string {
 export const CONTROL_SOCKET = 'control.sock';
 
 /** Returns the control socket's file name for a data folder whose path is too long to hold the socket. */
-export function outsideSocketName(folder: string): string {
+export function getFallbackSocketName(folder: string): string {
   return `${createHash('sha256').update(folder).digest('hex').slice(0, 24)}.sock`;
 }
 
 /** Whether the process in a lock file is still running. Compares start times, because pids are reused. */
-export function isAlive(lock: LockInfo): boolean {
-  const started = processStart(lock.pid);
+export function isLockOwnerAlive(lock: LockInfo): boolean {
+  const started = getProcessStartTime(lock.pid);
   if (started !== undefined) return started === lock.started;
   try {
     process.kill(lock.pid, 0);
@@ -436,7 +436,7 @@ export function isAlive(lock: LockInfo): boolean {
 }
 
 /** Start time in clock ticks since boot, from /proc/PID/stat (field 22, proc(5)); undefined where there is no /proc. */
-export function processStart(pid: number): string | undefined {
+export function getProcessStartTime(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

@@ -2,7 +2,7 @@
  * This folder provides the infrastructure that both programs share: errors, time, lifecycle, storage, networking and
  * configuration. This file defines expected errors, as opposed to bugs, which are plain `Error`s.
  * Each folder declares a catalogue with `defineErrors`, whose entries state what happened and what to do. Only the code
- * and public data cross the wire. `docs/ERRORS.md` is tested against the catalogues. One subclass per error was
+ * and public data cross the wire. `docs/reference/errors.md` is tested against the catalogues. One subclass per error was
  * rejected, because it scatters the texts.
  */
 import { withoutControlCharacters } from './text/text.js';
@@ -44,7 +44,7 @@ export type ErrorData = Record<string, string | number | boolean | undefined>;
 
 const registry = new Map<string, ErrorSpec>();
 
-/** Returns all registered error definitions, for docs/ERRORS.md and its test. */
+/** Returns all registered error definitions, for docs/reference/errors.md and its test. */
 export function allErrors(): ReadonlyMap<string, ErrorSpec> {
   return registry;
 }
@@ -57,7 +57,7 @@ export class DomainError extends Error {
   readonly data: ErrorData;
 
   constructor(code: string, spec: ErrorSpec, data: ErrorData, options?: { cause?: unknown }) {
-    super(fill(spec.say, data, spec.isList ? printableList : printable), options);
+    super(fill(spec.say, data, spec.isList ? sanitiseListForDisplay : sanitiseForDisplay), options);
     this.name = 'DomainError';
     this.code = code;
     this.kind = spec.kind;
@@ -80,7 +80,12 @@ export function defineErrors<const T extends Record<string, ErrorSpec>>(area: st
 }
 
 /** Creates an error from the message and hint that another process has already formatted. */
-export function toldError(remote: { code: string; message: string; mend: string; data: ErrorData }): DomainError {
+export function createPreformattedError(remote: {
+  code: string;
+  message: string;
+  mend: string;
+  data: ErrorData;
+}): DomainError {
   const kind = registry.get(remote.code)?.kind ?? 'internal';
   // Pass the texts as data, so that braces in them are not treated as placeholders.
   const texts = { said: remote.message, whatToDo: remote.mend };
@@ -93,7 +98,7 @@ export function errorFromCode(code: string, data: ErrorData, fallbackMessage: st
   const spec = registry.get(code);
   return new DomainError(
     code,
-    spec ?? { kind: 'internal', say: printable(fallbackMessage), mend: 'See the log of the other process.' },
+    spec ?? { kind: 'internal', say: sanitiseForDisplay(fallbackMessage), mend: 'See the log of the other process.' },
     data,
   );
 }
@@ -105,7 +110,7 @@ export function isDomainError(error: unknown, code?: string): error is DomainErr
 /** Formats an error as one line for users: its message followed by its hint. */
 export function describeError(error: unknown): string {
   if (error instanceof DomainError) return `${error.message} ${error.mend}`.trim();
-  return printable(reasonText(error));
+  return sanitiseForDisplay(getErrorMessage(error));
 }
 
 const CAUSES_MAX = 4;
@@ -114,7 +119,7 @@ const CAUSES_MAX = 4;
  * Describes any thrown value, including the events, plain objects and message-less errors that some libraries reject
  * with.
  */
-export function reasonText(thrown: unknown, depth = 0): string {
+export function getErrorMessage(thrown: unknown, depth = 0): string {
   if (typeof thrown !== 'object' || thrown === null) return thrown == null ? 'no reason was given' : String(thrown);
   const { message, errors, error, reason, cause, code, name } = thrown as Record<string, unknown>;
   if (typeof message === 'string' && message !== '') return message.replace(/\[object \w+\]/g, 'no reason was given');
@@ -123,7 +128,7 @@ export function reasonText(thrown: unknown, depth = 0): string {
     (one) => one != null,
   );
   if (inner.length > 0 && depth < CAUSES_MAX) {
-    return [...new Set(inner.slice(0, CAUSES_MAX).map((one) => reasonText(one, depth + 1)))].join('; ');
+    return [...new Set(inner.slice(0, CAUSES_MAX).map((one) => getErrorMessage(one, depth + 1)))].join('; ');
   }
   if (thrown instanceof Event)
     return thrown.type === 'abort'
@@ -134,23 +139,23 @@ export function reasonText(thrown: unknown, depth = 0): string {
 
 /** Returns the thrown value if it is an `Error`, and otherwise wraps it in one. */
 export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(reasonText(thrown), { cause: thrown });
+  return thrown instanceof Error ? thrown : new Error(getErrorMessage(thrown), { cause: thrown });
 }
 
 /** Sanitises untrusted text for a terminal or log: removes control characters and truncates to 300 characters. */
-export function printable(text: string): string {
+export function sanitiseForDisplay(text: string): string {
   const clean = withoutControlCharacters(text);
   return clean.length > 300 ? `${clean.slice(0, 299)}…` : clean;
 }
 
 const LIST_CHARS_MAX = 30_000;
 
-/** Like `printable`, with a much higher length limit, for lists of problems. */
-export function printableList(text: string): string {
+/** Like `sanitiseForDisplay`, with a much higher length limit, for lists of problems. */
+export function sanitiseListForDisplay(text: string): string {
   const clean = withoutControlCharacters(text);
   return clean.length > LIST_CHARS_MAX ? `${clean.slice(0, LIST_CHARS_MAX - 1)}…` : clean;
 }
 
-function fill(template: string, data: ErrorData, format = printable): string {
+function fill(template: string, data: ErrorData, format = sanitiseForDisplay): string {
   return template.replace(/\{(\w+)\}/g, (_, name: string) => format(String(data[name] ?? '?')));
 }

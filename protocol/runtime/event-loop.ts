@@ -1,6 +1,6 @@
 /** An injectable view of the event loop: the main thread's CPU time, and the end of each callback. */
 import { closeSync, openSync, readSync } from 'node:fs';
-import { onWorkMark, type WorkMark } from './work-marks.js';
+import { onTaskActivity, type TaskActivityMark } from './work-marks.js';
 
 export interface EventLoop {
   /** Returns the main thread's CPU time in milliseconds, excluding time spent suspended or waiting for a core. */
@@ -10,11 +10,11 @@ export interface EventLoop {
   close(): void;
 }
 
-export type OpenEventLoop = (listener: (mark: WorkMark) => void) => EventLoop;
+export type OpenEventLoop = (listener: (mark: TaskActivityMark) => void) => EventLoop;
 
 export const openEventLoop: OpenEventLoop = (listener) => {
   const file = openThreadTimes();
-  const release = onWorkMark(listener);
+  const release = onTaskActivity(listener);
   const buffer = Buffer.alloc(64);
   const threadMs = (from: number) =>
     Number.parseInt(buffer.toString('latin1', 0, readSync(from, buffer, 0, buffer.length, 0)), 10) / 1e6;

@@ -13,7 +13,7 @@ export async function syncPath(path: string): Promise<void> {
 }
 
 /** Durably creates a folder and its parents. `folder` must be absolute. */
-export async function makeFolders(folder: string, mode?: number): Promise<void> {
+export async function createFoldersDurably(folder: string, mode?: number): Promise<void> {
   const first = await mkdir(folder, { recursive: true, mode });
   if (first === undefined) return;
   for (let created = folder; created.length >= first.length; created = dirname(created))

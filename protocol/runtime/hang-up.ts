@@ -12,7 +12,7 @@ const OUTPUTS = [1, 2];
  * Call at startup. Returns a function that reports whether the process's output terminal has since closed. It is always
  * false for a service or under nohup.
  */
-export function watchTerminal(): () => boolean {
+export function createTerminalClosedCheck(): () => boolean {
   const terminals = OUTPUTS.filter((descriptor) => isatty(descriptor));
   const restored = isatty(INPUT) ? [INPUT, ...terminals] : terminals;
   // On exit, Node restores the settings of each open terminal, and crashes if one has been disconnected.

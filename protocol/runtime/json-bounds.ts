@@ -15,7 +15,7 @@ const jsonErrors = defineErrors('json', {
 /** Maximum nesting depth of users' documents: enough for nested subworkflows, and far below the stack limit. */
 export const DOCUMENT_DEPTH_MAX = 256;
 
-export interface JsonBounds {
+export interface JsonShapeLimits {
   /** Maximum nesting depth of objects and arrays. */
   depthMax: number;
   /** Maximum number of fields in one object. Array lengths are limited by their schemas. */
@@ -23,16 +23,19 @@ export interface JsonBounds {
 }
 
 /** Whether a value is within the depth and width limits. Stops at the first violation. */
-export function isWithin(value: unknown, { depthMax, fieldsMax = Number.POSITIVE_INFINITY }: JsonBounds): boolean {
+export function isWithinJsonLimits(
+  value: unknown,
+  { depthMax, fieldsMax = Number.POSITIVE_INFINITY }: JsonShapeLimits,
+): boolean {
   if (typeof value !== 'object' || value === null) return true;
   if (depthMax === 0) return false;
   const inner = Array.isArray(value) ? value : Object.values(value);
   if (inner !== value && inner.length > fieldsMax) return false;
-  return inner.every((one) => isWithin(one, { depthMax: depthMax - 1, fieldsMax }));
+  return inner.every((one) => isWithinJsonLimits(one, { depthMax: depthMax - 1, fieldsMax }));
 }
 
 /** Creates a `json/too-deep` error. `what` is the subject of its message. */
-export function tooDeep(what: string, depthMax = DOCUMENT_DEPTH_MAX): Error {
+export function createTooDeepError(what: string, depthMax = DOCUMENT_DEPTH_MAX): Error {
   return jsonErrors('too-deep', { what, max: depthMax });
 }
 
@@ -40,8 +43,8 @@ export function tooDeep(what: string, depthMax = DOCUMENT_DEPTH_MAX): Error {
  * Checks a value's nesting depth.
  * @throws `json/too-deep`
  */
-export function refuseDeep(value: unknown, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
-  if (!isWithin(value, { depthMax })) throw tooDeep(what, depthMax);
+export function assertJsonDepth(value: unknown, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
+  if (!isWithinJsonLimits(value, { depthMax })) throw createTooDeepError(what, depthMax);
 }
 
 /**
@@ -49,19 +52,19 @@ export function refuseDeep(value: unknown, what: string, depthMax = DOCUMENT_DEP
  * syntax.
  * @throws `json/too-deep`
  */
-export function refuseDeepText(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
+export function assertJsonTextDepth(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
   if (text.length <= depthMax || !/^\s*[[{]/.test(text)) return;
   let depth = 0;
   for (let at = 0; at < text.length; at++) {
     const char = text[at];
-    if (char === '"') at = endOfString(text, at);
+    if (char === '"') at = findJsonStringEnd(text, at);
     else if (char === ']' || char === '}') depth--;
-    else if ((char === '[' || char === '{') && ++depth > depthMax) throw tooDeep(what, depthMax);
+    else if ((char === '[' || char === '{') && ++depth > depthMax) throw createTooDeepError(what, depthMax);
   }
 }
 
 /** Returns the index of the unescaped quote that closes the JSON string starting at `start`. */
-export function endOfString(text: string, start: number): number {
+export function findJsonStringEnd(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
     let before = end - 1;
     while (text[before] === '\\') before--;

@@ -4,23 +4,23 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from './logging/logger.js';
-import { markWork } from './work-marks.js';
+import { markTaskActivity } from './work-marks.js';
 
-export interface Part {
+export interface LifecycleService {
   start?(): Promise<void>;
   stop?(): Promise<void>;
 }
 
 export class Lifecycle {
-  private readonly started: { name: string; part: Part }[] = [];
-  private services: { name: string; part: Part }[] = [];
+  private readonly started: { name: string; part: LifecycleService }[] = [];
+  private services: { name: string; part: LifecycleService }[] = [];
   private starting: Promise<void> = Promise.resolve();
   private stopping: Promise<void> | undefined;
 
   constructor(private readonly deps: { log: Logger }) {}
 
   /** Registers a service. Services start in registration order. */
-  add<T extends Part>(name: string, service: T): T {
+  add<T extends LifecycleService>(name: string, service: T): T {
     this.services.push({ name, part: service });
     return service;
   }
@@ -73,7 +73,7 @@ export class Lifecycle {
 /**
  * Tracks a service's background tasks, so that `stop` can abort and await them. Errors are logged with the task's name.
  */
-export class Background {
+export class BackgroundTasks {
   private readonly running = new Set<Promise<void>>();
   private readonly controller = new AbortController();
 
@@ -88,14 +88,14 @@ export class Background {
 
   run(name: string, work: (signal: AbortSignal) => Promise<void>): void {
     if (this.controller.signal.aborted) return;
-    markWork(name, 'runs');
+    markTaskActivity(name, 'runs');
     const promise: Promise<void> = (async () => work(this.controller.signal))()
       .catch((error: unknown) => {
         if (!this.controller.signal.aborted) this.deps.log.error({ work: name, err: error }, 'background task failed');
       })
       .finally(() => {
         this.running.delete(promise);
-        markWork(name, 'ends');
+        markTaskActivity(name, 'ends');
       });
     this.running.add(promise);
   }

@@ -4,9 +4,9 @@
  * new thread.
  */
 import { Worker, type WorkerOptions } from 'node:worker_threads';
-import { type Clock, nextTurn } from './clock.js';
+import { type Clock, yieldToEventLoop } from './clock.js';
 
-export interface ThreadOptions {
+export interface WorkerThreadQueueOptions {
   /** Path of the worker script, which must send exactly one response per message. */
   entry: string;
   wallMs: number;
@@ -20,13 +20,13 @@ interface QueuedRequest<Request, Answer> {
 
 const QUEUE_MAX = 1000;
 
-export class Thread<Request, Answer extends object> {
+export class WorkerThreadQueue<Request, Answer extends object> {
   private readonly queue: QueuedRequest<Request, Answer>[] = [];
   private working = false;
 
   constructor(
     private readonly deps: { clock: Pick<Clock, 'after'> },
-    private readonly options: ThreadOptions,
+    private readonly options: WorkerThreadQueueOptions,
   ) {}
 
   /** Whether the queue is full, so that new requests are rejected. */
@@ -56,7 +56,7 @@ export class Thread<Request, Answer extends object> {
       }
       next.answer(result);
       // Yield once, so that a caller's follow-up request can reuse this thread.
-      await nextTurn();
+      await yieldToEventLoop();
     }
     this.working = false;
     await worker?.terminate();

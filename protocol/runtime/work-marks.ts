@@ -4,7 +4,7 @@
  */
 import { channel } from 'node:diagnostics_channel';
 
-export interface WorkMark {
+export interface TaskActivityMark {
   /** The task's label for the log: constant text, optionally with peer or file ids. */
   name: string;
   edge: 'runs' | 'ends';
@@ -12,13 +12,13 @@ export interface WorkMark {
 
 const marks = channel('distributed-galaxy:work');
 
-export function markWork(name: string, edge: WorkMark['edge']): void {
-  if (marks.hasSubscribers) marks.publish({ name, edge } satisfies WorkMark);
+export function markTaskActivity(name: string, edge: TaskActivityMark['edge']): void {
+  if (marks.hasSubscribers) marks.publish({ name, edge } satisfies TaskActivityMark);
 }
 
 /** Subscribes to task activity marks. Returns a function that unsubscribes. */
-export function onWorkMark(listener: (mark: WorkMark) => void): () => void {
-  const onMessage = (mark: unknown) => listener(mark as WorkMark);
+export function onTaskActivity(listener: (mark: TaskActivityMark) => void): () => void {
+  const onMessage = (mark: unknown) => listener(mark as TaskActivityMark);
   marks.subscribe(onMessage);
   return () => void marks.unsubscribe(onMessage);
 }

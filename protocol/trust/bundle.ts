@@ -8,7 +8,7 @@ import { BUNDLE_MANIFEST_BYTES_MAX } from '../wire/limits.js';
 import { checkCredential } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'bundle';
 
@@ -32,7 +32,7 @@ export type BundleSummary = z.output<typeof bundleSummary>;
 export const signedBundle = z.object({ statement: z.string().max(4096), credential: z.string().max(4096) });
 export type SignedBundle = z.output<typeof signedBundle>;
 
-export interface Publication extends BundleSummary {
+export interface PublishedBundle extends BundleSummary {
   institution: string;
   /** The PeerId of the node that signed. */
   publisher: string;
@@ -47,9 +47,9 @@ export function signBundle(signer: Signer, credential: string, summary: BundleSu
  * Verifies a bundle's signature. The caller must check whether the publisher was revoked.
  * @throws The errors of `checkCredential`.
  */
-export function checkBundle(signed: SignedBundle, expected: { network: string; coordinator: string }): Publication {
+export function checkBundle(signed: SignedBundle, expected: { network: string; coordinator: string }): PublishedBundle {
   const { name: institution, peerId } = checkCredential(signed.credential, expected);
-  const { payload, signer } = openToken(signed.statement, KIND, bundleSummary);
+  const { payload, signer } = verifySignedToken(signed.statement, KIND, bundleSummary);
   if (signer !== peerId) throw trustErrors('wrong-signer', { kind: KIND, signer });
   return { ...payload, institution, publisher: signer, signed };
 }

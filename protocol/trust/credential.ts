@@ -1,17 +1,17 @@
 /**
  * A member's credential: the coordinator's signed statement that a PeerId belongs to the network, with its name, node
- * number and location. It is valid for 90 days and renewed after 30. `credentialStanding` adds a grace period, so that
+ * number and location. It is valid for 90 days and renewed after 30. `getCredentialValidity` adds a grace period, so that
  * the network survives a long coordinator outage.
  */
 import { z } from 'zod';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const DAY_MS = 24 * 3600 * 1000;
-export const CREDENTIAL_LIFE_MS = 90 * DAY_MS;
-export const CREDENTIAL_RENEW_AFTER_MS = CREDENTIAL_LIFE_MS / 3;
+export const CREDENTIAL_LIFETIME_MS = 90 * DAY_MS;
+export const CREDENTIAL_RENEW_AFTER_MS = CREDENTIAL_LIFETIME_MS / 3;
 export const CREDENTIAL_GRACE_MS = 30 * DAY_MS;
 /** The highest node number that a coordinator assigns. Standalone nodes pick random numbers above it. */
 export const NODE_NUMBER_MAX = 2 ** 17 - 1;
@@ -26,7 +26,7 @@ export const nameSchema = z.string().min(1).max(200);
 /**
  * The failure domain of the coordinator's repository. The name is reserved, because copies in one domain count once.
  */
-export const REPOSITORY_DOMAIN = 'the main repository';
+export const REPOSITORY_FAILURE_DOMAIN = 'the main repository';
 
 export const credentialSchema = z.object({
   network: networkSchema,
@@ -47,16 +47,16 @@ export function issueCredential(
   subject: Omit<Credential, 'issuedAt' | 'expiresAt'>,
   now: number,
 ): { token: string; credential: Credential } {
-  const credential = credentialSchema.parse({ ...subject, issuedAt: now, expiresAt: now + CREDENTIAL_LIFE_MS });
+  const credential = credentialSchema.parse({ ...subject, issuedAt: now, expiresAt: now + CREDENTIAL_LIFETIME_MS });
   return { token: signToken(signer, KIND, credential), credential };
 }
 
 /**
- * Verifies a credential's signature and network, but not its expiry (see `credentialStanding`).
+ * Verifies a credential's signature and network, but not its expiry (see `getCredentialValidity`).
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
 export function checkCredential(token: string, expected: { network: string; coordinator: string }): Credential {
-  const { payload, signer } = openToken(token, KIND, credentialSchema);
+  const { payload, signer } = verifySignedToken(token, KIND, credentialSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {
     throw trustErrors('wrong-network', { kind: KIND, found: payload.network, network: expected.network });
@@ -72,7 +72,7 @@ export function checkCredential(token: string, expected: { network: string; coor
  */
 export type CredentialState = 'fresh' | 'renew' | 'grace' | 'early' | 'expired';
 
-export interface CredentialStanding {
+export interface CredentialValidity {
   state: CredentialState;
   honoured: boolean;
   reason: string;
@@ -82,11 +82,11 @@ export interface CredentialStanding {
  * Determines whether a credential is currently accepted. `coordinatorHeardAt` is the time of the last contact with the
  * coordinator, or 0 if none since startup.
  */
-export function credentialStanding(
+export function getCredentialValidity(
   credential: Pick<Credential, 'issuedAt' | 'expiresAt'>,
   now: number,
   coordinatorHeardAt: number,
-): CredentialStanding {
+): CredentialValidity {
   const { issuedAt, expiresAt } = credential;
   if (issuedAt > now + CLOCK_SKEW_MAX_MS) return { state: 'early', honoured: false, reason: 'issued in the future' };
   if (now < expiresAt) {

@@ -8,11 +8,11 @@ const COUNT = 2 ** 32;
 export const TERM_MAX = 2 ** 20;
 
 /** Extracts the term from an epoch or revocation number. */
-export function termOf(number: number): number {
+export function getTermFromEpoch(number: number): number {
   return Math.floor(number / COUNT);
 }
 
-export function epochOf(term: number, count: number): number {
+export function composeEpoch(term: number, count: number): number {
   if (!Number.isSafeInteger(term) || term < 0 || term > TERM_MAX) throw new Error(`term ${term} is out of range`);
   if (!Number.isSafeInteger(count) || count < 0 || count >= COUNT) throw new Error(`count ${count} is out of range`);
   return term * COUNT + count;

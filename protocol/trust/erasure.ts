@@ -7,7 +7,7 @@ import { entityIdSchema } from '../wire/ids.js';
 import { timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const ORDER = 'erasure-order';
 const TOMBSTONE = 'tombstone';
@@ -29,10 +29,10 @@ export function signErasureOrder(node: Signer, account: string): string {
 
 /**
  * Verifies that `node` signed an erasure order, and returns its account.
- * @throws `trust/wrong-signer`, and the errors of `openToken`
+ * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
 export function checkErasureOrder(order: string, node: string): string {
-  const { payload, signer } = openToken(order, ORDER, orderSchema);
+  const { payload, signer } = verifySignedToken(order, ORDER, orderSchema);
   if (signer !== node) throw trustErrors('wrong-signer', { kind: ORDER, signer });
   return payload.account;
 }
@@ -41,18 +41,18 @@ export function countersignErasure(coordinator: Signer, order: string, orderedAt
   return signToken(coordinator, TOMBSTONE, { order, orderedAt, round: 0 });
 }
 
-export function nextRoundOf(coordinator: Signer, tombstone: string): string {
-  const { payload } = openToken(tombstone, TOMBSTONE, tombstoneSchema);
+export function signNextErasureRound(coordinator: Signer, tombstone: string): string {
+  const { payload } = verifySignedToken(tombstone, TOMBSTONE, tombstoneSchema);
   return signToken(coordinator, TOMBSTONE, { ...payload, round: payload.round + 1 });
 }
 
 /**
  * Verifies the signatures of a tombstone and of the order inside it.
- * @throws `trust/wrong-signer`, and the errors of `openToken`
+ * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
 export function checkTombstone(token: string, coordinator: string): Tombstone {
-  const { payload, signer } = openToken(token, TOMBSTONE, tombstoneSchema);
+  const { payload, signer } = verifySignedToken(token, TOMBSTONE, tombstoneSchema);
   if (signer !== coordinator) throw trustErrors('wrong-signer', { kind: TOMBSTONE, signer });
-  const { account } = openToken(payload.order, ORDER, orderSchema).payload;
+  const { account } = verifySignedToken(payload.order, ORDER, orderSchema).payload;
   return { account, orderedAt: payload.orderedAt, round: payload.round, token };
 }

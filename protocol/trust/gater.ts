@@ -4,24 +4,27 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Gate, Host } from '../runtime/p2p/host.js';
+import type { ConnectionGate, Host } from '../runtime/p2p/host.js';
 import type { MemberList } from './members.js';
 
 /** The part of the member list that a connection gate uses. */
-export interface Admitting {
+export interface PeerAdmissionCheck {
   admits(peer: string, now: number): boolean;
 }
 
 /** Creates a gate that admits the coordinator and members with a valid credential. */
-export function memberGate(deps: { members: Admitting; clock: Pick<Clock, 'now'> }): Gate {
+export function createMembersOnlyGate(deps: {
+  members: PeerAdmissionCheck;
+  clock: Pick<Clock, 'now'>;
+}): ConnectionGate {
   return { admits: (peer) => deps.members.admits(peer, deps.clock.now()) };
 }
 
 /** A gate that admits every peer, as in the coordinator's lobby. */
-export const openGate: Gate = { admits: () => true };
+export const allowAllPeersGate: ConnectionGate = { admits: () => true };
 
 /** Creates a gate that admits a single peer, such as the coordinator named in a joining node's invitation. */
-export function onlyGate(only: string): Gate {
+export function createSinglePeerGate(only: string): ConnectionGate {
   return { admits: (peer) => peer === only };
 }
 
@@ -31,9 +34,9 @@ const CHECK_INTERVAL_MS = 60_000;
  * Disconnects peers that the gate no longer admits, since the host checks it only while connecting. Runs when the
  * member list changes, when a connection opens (which may race with a change), and every minute (credentials expire).
  */
-export function cutOffUnadmitted(deps: {
+export function disconnectUnadmittedPeers(deps: {
   host: Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
-  gate: Gate;
+  gate: ConnectionGate;
   members: Pick<MemberList, 'onChange'>;
   clock: Pick<Clock, 'every'>;
   log: Logger;

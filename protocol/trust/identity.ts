@@ -150,7 +150,7 @@ export async function loadNodeKey(file: string): Promise<NodeKey> {
 }
 
 /** Loads the key in `file`, or creates it if the file does not exist. */
-export async function openNodeKey(file: string): Promise<NodeKey> {
+export async function loadOrCreateNodeKey(file: string): Promise<NodeKey> {
   const exists = await stat(file).then(
     () => true,
     (error: unknown) => !hasCode(error, 'ENOENT'),
@@ -161,7 +161,7 @@ export async function openNodeKey(file: string): Promise<NodeKey> {
 const PEER_ID_CHARS_MAX = 64;
 
 /** The raw 32-byte Ed25519 key inside a PeerId. Throws for any other text. */
-export function publicKeyOf(peerId: string): Uint8Array {
+export function getPublicKeyFromPeerId(peerId: string): Uint8Array {
   // Limit the length first, because base58 decoding is quadratic and takes seconds for 64 KiB.
   if (peerId.length > PEER_ID_CHARS_MAX) throw new Error('not the PeerId of an Ed25519 key');
   const parsed = peerIdFromString(peerId);
@@ -175,7 +175,7 @@ const peerIds = new Set<string>();
 export function isPeerId(text: string): boolean {
   if (peerIds.has(text)) return true;
   try {
-    if (publicKeyOf(text).length !== SEED_BYTES) return false;
+    if (getPublicKeyFromPeerId(text).length !== SEED_BYTES) return false;
   } catch {
     return false;
   }
@@ -197,7 +197,7 @@ export function verifySignature(peerId: string, bytes: Uint8Array, signature: Ui
   let key = publicKeys.get(peerId);
   if (key === undefined) {
     try {
-      const x = Buffer.from(publicKeyOf(peerId)).toString('base64url');
+      const x = Buffer.from(getPublicKeyFromPeerId(peerId)).toString('base64url');
       key = createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' });
     } catch {
       return false;

@@ -7,14 +7,14 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import {
+  assertNoUnexpectedFiles,
   DataFolder,
   type FolderKind,
   folderErrors,
   makeFolder,
-  refuseForeign,
   writeDurably,
 } from '../runtime/data-folder.js';
-import { copyNodeKey, type NodeKey, openNodeKey, saveNodeKey } from './identity.js';
+import { copyNodeKey, loadOrCreateNodeKey, type NodeKey, saveNodeKey } from './identity.js';
 
 export const KEY_FILES: Record<FolderKind, string> = { node: 'node.key', coordinator: 'coordinator.key' };
 
@@ -29,14 +29,14 @@ export async function initFolder(
 ): Promise<{ peerId: string; configFile: string; isKeyKnown: boolean }> {
   if (DataFolder.exists(folder)) throw folderErrors('already-initialised', { folder, kind });
   // Allow the files that an interrupted `init` may have left.
-  refuseForeign(folder, [KEY_FILES[kind], config.name, 'folder.json'], kind);
+  assertNoUnexpectedFiles(folder, [KEY_FILES[kind], config.name, 'folder.json'], kind);
   makeFolder(folder);
   // Write the key first and the identity last, so that an interrupted `init` does not look complete.
   const file = join(folder, KEY_FILES[kind]);
   if (keyFile !== undefined) await copyNodeKey(keyFile, file);
   if (standby !== undefined) await saveNodeKey(standby.key, file);
   const isKeyKnown = existsSync(file);
-  const key = await openNodeKey(file);
+  const key = await loadOrCreateNodeKey(file);
   const configFile = join(folder, config.name);
   if (!existsSync(configFile)) writeDurably(folder, config.name, config.text);
   DataFolder.create(folder, {

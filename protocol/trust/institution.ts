@@ -6,12 +6,12 @@
  * credential and stores such a segment as one of an account that is not in the directory, so it can hold copies.
  */
 import { hash } from 'node:crypto';
-import { nodeNumberOf } from '../wire/ids.js';
+import { getNodeNumberFromId } from '../wire/ids.js';
 import { credentialSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Lease } from './lease.js';
 import type { MemberList } from './members.js';
-import { OpenedTokens } from './opened-tokens.js';
+import { VerifiedTokenCache } from './token-cache.js';
 
 /**
  * Id prefixes reserved for institution logs. Account ids start with a timestamp that does not reach them until 2093.
@@ -19,7 +19,7 @@ import { OpenedTokens } from './opened-tokens.js';
 const MEMBER_PREFIX = 'ffe1';
 const STANDALONE_PREFIX = 'ffe2';
 
-const credentials = new OpenedTokens('credential', credentialSchema);
+const credentials = new VerifiedTokenCache('credential', credentialSchema);
 
 export function institutionLogId(name: string): string {
   return MEMBER_PREFIX + hash('sha256', name).slice(0, 12);
@@ -41,7 +41,7 @@ export function isInstitutionLog(id: string): boolean {
 /**
  * Checks that a lease for an institution's log names a node of that institution. Expired credentials are accepted,
  * because segments are kept for ever.
- * @throws `trust/wrong-signer`, and the errors of `openToken`
+ * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
 export function checkInstitutionLease(lease: Lease, trust: { coordinator: string | undefined }): void {
   const { account, epoch, node } = lease;
@@ -62,5 +62,5 @@ export function institutionOfAccount(
   { account, origin }: { account: string; origin?: string | undefined },
   members: Pick<MemberList, 'byNumber' | 'institutionOf'>,
 ): string | undefined {
-  return origin === undefined ? members.byNumber(nodeNumberOf(account))?.name : members.institutionOf(origin);
+  return origin === undefined ? members.byNumber(getNodeNumberFromId(account))?.name : members.institutionOf(origin);
 }

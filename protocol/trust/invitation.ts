@@ -8,7 +8,7 @@ import { isDomainError } from '../runtime/errors.js';
 import { locationSchema, nameSchema, networkSchema, timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'invitation';
 const PREFIX = 'galaxy-invite:';
@@ -34,7 +34,7 @@ export function issueInvitation(signer: Signer, invitation: Omit<Invitation, 'co
 }
 
 /**
- * Parses a pasted invitation, ignoring white space. Expiry is not checked; see `assertInvitationInTime`.
+ * Parses a pasted invitation, ignoring white space. Expiry is not checked; see `assertInvitationNotExpired`.
  * @throws `trust/invitation-malformed`
  */
 export function parseInvitation(line: string): Invitation {
@@ -44,7 +44,7 @@ export function parseInvitation(line: string): Invitation {
   if (text === '') throw malformed('it is empty');
   if (!text.startsWith(PREFIX)) throw malformed(`it does not begin with "${PREFIX}"`);
   try {
-    const { payload, signer } = openToken(text.slice(PREFIX.length), KIND, invitationSchema);
+    const { payload, signer } = verifySignedToken(text.slice(PREFIX.length), KIND, invitationSchema);
     if (signer !== payload.coordinator) throw malformed('it was not signed by the coordinator that it names');
     return payload;
   } catch (cause) {
@@ -58,7 +58,7 @@ export function parseInvitation(line: string): Invitation {
  * Checks that an invitation has not expired.
  * @throws `trust/invitation-expired`
  */
-export function assertInvitationInTime(invitation: Pick<Invitation, 'name' | 'expiresAt'>, now: number): void {
+export function assertInvitationNotExpired(invitation: Pick<Invitation, 'name' | 'expiresAt'>, now: number): void {
   if (now >= invitation.expiresAt) {
     const expired = new Date(invitation.expiresAt).toISOString();
     throw trustErrors('invitation-expired', { name: invitation.name, expired });
@@ -66,6 +66,6 @@ export function assertInvitationInTime(invitation: Pick<Invitation, 'name' | 'ex
 }
 
 /** Returns the hash under which the coordinator stores and looks up an invitation's secret. */
-export function secretHash(secret: string): string {
+export function hashInvitationSecret(secret: string): string {
   return createHash('sha256').update(secret).digest('hex');
 }

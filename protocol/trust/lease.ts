@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
-import { OpenedTokens } from './opened-tokens.js';
 import { signToken } from './signed.js';
+import { VerifiedTokenCache } from './token-cache.js';
 
 const KIND = 'lease';
 
@@ -30,7 +30,7 @@ export const leaseSchema = z.object({
 export type Lease = z.output<typeof leaseSchema>;
 
 /** Cache of verified leases, since a lease accompanies every batch of log entries. */
-const leases = new OpenedTokens(KIND, leaseSchema);
+const leases = new VerifiedTokenCache(KIND, leaseSchema);
 
 export function issueLease(signer: Signer, lease: Omit<Lease, 'issuedAt'>, now: number): string {
   if (lease.epoch === 0 && signer.peerId !== lease.node) {

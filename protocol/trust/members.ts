@@ -7,9 +7,9 @@ import { createHash } from 'node:crypto';
 import { type DomainError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
-import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { type Credential, type CredentialStanding, checkCredential, credentialStanding } from './credential.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { type Credential, type CredentialValidity, checkCredential, getCredentialValidity } from './credential.js';
 import { trustErrors } from './errors.js';
 import { checkRevocation, type Revocation } from './revocation.js';
 
@@ -32,13 +32,13 @@ export interface Member {
   token: string;
 }
 
-export interface Revoked {
+export interface SignedRevocation {
   revocation: Revocation;
   token: string;
 }
 
 /** A summary of the member list. It is equal for equal content, regardless of merge order. */
-export interface MemberVersion {
+export interface MemberListVersion {
   /** SHA-256 over all items, hex. */
   digest: string;
   members: number;
@@ -61,17 +61,17 @@ const MEMBERS_MAX = 10_000;
 /** Maximum length of a credential or revocation. Longer tokens are rejected without parsing. */
 const ITEM_CHARS_MAX = 4096;
 
-type Item = { kind: 'member'; item: Member } | { kind: 'revoked'; item: Revoked };
+type Item = { kind: 'member'; item: Member } | { kind: 'revoked'; item: SignedRevocation };
 
 export class MemberList {
   private readonly members = new Map<string, Member>();
-  private readonly revocations = new Map<string, Revoked>();
+  private readonly revocations = new Map<string, SignedRevocation>();
   private readonly numbers = new Map<number, string>();
   /** The tokens of all current credentials and revocations. */
   private readonly known = new Set<string>();
   private readonly listeners = new Listeners<MemberChange>();
-  private readonly merging = new Limit(1);
-  private versionNow: MemberVersion | undefined;
+  private readonly merging = new Semaphore(1);
+  private versionNow: MemberListVersion | undefined;
   private heardAt = 0;
   private readonly max: number;
 
@@ -159,11 +159,11 @@ export class MemberList {
     return { admitted: false, reason: standing.state === 'early' ? 'early' : 'expired' };
   }
 
-  standing(credential: Credential, now: number): CredentialStanding {
-    return credentialStanding(credential, now, this.heardAt);
+  standing(credential: Credential, now: number): CredentialValidity {
+    return getCredentialValidity(credential, now, this.heardAt);
   }
 
-  version(): MemberVersion {
+  version(): MemberListVersion {
     if (this.versionNow === undefined) {
       const digest = createHash('sha256');
       for (const token of this.tokens()) digest.update(token).update('\n');
@@ -223,7 +223,7 @@ export class MemberList {
       }
     }
     for (const item of [...accepted.values()]) {
-      if (item.kind === 'revoked') accepted.delete(memberKey(item.item.revocation.peerId));
+      if (item.kind === 'revoked') accepted.delete(memberStoreKey(item.item.revocation.peerId));
     }
     if (refused.length > 0) {
       this.deps.log.warn({ refused: refused.length, first: refused[0]?.code }, 'rejected some member list items');
@@ -284,7 +284,7 @@ export class MemberList {
   private opsFor(item: Item): StoreOp[] {
     const ns = this.options.namespace;
     const ops: StoreOp[] = [{ ns, key: keyOf(item), value: item.item.token }];
-    if (item.kind === 'revoked') ops.push({ ns, key: memberKey(item.item.revocation.peerId), delete: true });
+    if (item.kind === 'revoked') ops.push({ ns, key: memberStoreKey(item.item.revocation.peerId), delete: true });
     return ops;
   }
 
@@ -295,16 +295,18 @@ export class MemberList {
   }
 }
 
-export function memberKey(peer: string): string {
+export function memberStoreKey(peer: string): string {
   return `member/${peer}`;
 }
 
-export function revocationKey(peer: string): string {
+export function revocationStoreKey(peer: string): string {
   return `revoked/${peer}`;
 }
 
 function keyOf(item: Item): string {
-  return item.kind === 'member' ? memberKey(item.item.credential.peerId) : revocationKey(item.item.revocation.peerId);
+  return item.kind === 'member'
+    ? memberStoreKey(item.item.credential.peerId)
+    : revocationStoreKey(item.item.revocation.peerId);
 }
 
 function peerOf(item: Item): string {

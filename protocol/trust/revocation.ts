@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { nameSchema, networkSchema, timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'revocation';
 
@@ -31,7 +31,7 @@ export function issueRevocation(signer: Signer, revocation: Omit<Revocation, 'is
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
 export function checkRevocation(token: string, expected: { network: string; coordinator: string }): Revocation {
-  const { payload, signer } = openToken(token, KIND, revocationSchema);
+  const { payload, signer } = verifySignedToken(token, KIND, revocationSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {
     throw trustErrors('wrong-network', { kind: KIND, found: payload.network, network: expected.network });

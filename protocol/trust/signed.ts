@@ -36,7 +36,7 @@ export function signToken<T extends object>(signer: Signer, kind: string, payloa
  * Verifies a token's kind, signature and schema. The caller must check the signer's authority and any expiry.
  * @throws `trust/malformed`, `trust/bad-signature`, `trust/wrong-kind`
  */
-export function openToken<S extends z.ZodType>(
+export function verifySignedToken<S extends z.ZodType>(
   token: string,
   kind: string,
   schema: S,

@@ -8,10 +8,10 @@ import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 import { timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'ticket';
-export const TICKET_LIFE_MS = 60_000;
+export const SIGN_IN_TICKET_LIFETIME_MS = 60_000;
 const hex = (chars: number) => z.string().regex(new RegExp(`^[0-9a-f]{${chars}}$`));
 
 export const ticketSchema = z.object({
@@ -35,10 +35,14 @@ export const ticketSchema = z.object({
 export type Ticket = z.output<typeof ticketSchema>;
 
 export function issueTicket(signer: Signer, ticket: Omit<Ticket, 'issuedAt' | 'expiresAt'>, now: number): string {
-  return signToken(signer, KIND, ticketSchema.parse({ ...ticket, issuedAt: now, expiresAt: now + TICKET_LIFE_MS }));
+  return signToken(
+    signer,
+    KIND,
+    ticketSchema.parse({ ...ticket, issuedAt: now, expiresAt: now + SIGN_IN_TICKET_LIFETIME_MS }),
+  );
 }
 
-export interface TicketExpectation {
+export interface TicketCheckOptions {
   /** Whether the signer may issue tickets: the coordinator, and possibly members. */
   issuedBy: (signer: string) => boolean;
   node: string;
@@ -51,18 +55,18 @@ export interface TicketExpectation {
  * Verifies a sign-in ticket, allowing for `CLOCK_SKEW_MAX_MS` of clock skew.
  * @throws `trust/ticket-refused`
  */
-export function checkTicket(token: string, expected: TicketExpectation): Ticket {
+export function checkTicket(token: string, expected: TicketCheckOptions): Ticket {
   const refused = (reason: string, cause?: unknown) => trustErrors('ticket-refused', { reason }, { cause });
   let opened: { payload: Ticket; signer: string };
   try {
-    opened = openToken(token, KIND, ticketSchema);
+    opened = verifySignedToken(token, KIND, ticketSchema);
   } catch (cause) {
     throw refused('it was changed or is incomplete', cause);
   }
   const { payload: ticket, signer } = opened;
   if (!expected.issuedBy(signer)) throw refused('its issuer is not trusted');
   if (ticket.node !== expected.node) throw refused('it is for another node');
-  if (ticket.expiresAt - ticket.issuedAt > TICKET_LIFE_MS) throw refused('its lifetime is too long');
+  if (ticket.expiresAt - ticket.issuedAt > SIGN_IN_TICKET_LIFETIME_MS) throw refused('its lifetime is too long');
   if (ticket.issuedAt > expected.now + CLOCK_SKEW_MAX_MS) throw refused('its issue time is in the future');
   if (expected.now >= ticket.expiresAt + CLOCK_SKEW_MAX_MS) throw refused('it has expired');
   if (ticket.nonceHash !== null) {

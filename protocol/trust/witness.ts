@@ -8,7 +8,7 @@ import { NODE_NUMBER_MAX, networkSchema } from './credential.js';
 import { TERM_MAX } from './epoch.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'witness';
 
@@ -29,9 +29,9 @@ const witnessSchema = z.object({
    */
   networkKey: z.string().max(200).optional(),
 });
-export type Witness = z.output<typeof witnessSchema>;
+export type CoordinatorProgressToken = z.output<typeof witnessSchema>;
 
-export function issueWitness(signer: Signer, witness: Witness): string {
+export function issueCoordinatorProgressToken(signer: Signer, witness: CoordinatorProgressToken): string {
   return signToken(signer, KIND, witnessSchema.parse(witness));
 }
 
@@ -39,8 +39,11 @@ export function issueWitness(signer: Signer, witness: Witness): string {
  * Verifies and parses a coordinator progress token.
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
-export function checkWitness(token: string, expected: { network: string; coordinator: string }): Witness {
-  const { payload, signer } = openToken(token, KIND, witnessSchema);
+export function verifyCoordinatorProgressToken(
+  token: string,
+  expected: { network: string; coordinator: string },
+): CoordinatorProgressToken {
+  const { payload, signer } = verifySignedToken(token, KIND, witnessSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {
     throw trustErrors('wrong-network', { kind: KIND, found: payload.network, network: expected.network });

@@ -13,7 +13,7 @@ const GATHERED_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array();
 
 /** Returns a stream's incoming data as an it-pipe source. */
-export function receive(stream: ByteStream): AsyncGenerator<Uint8Array> {
+export function toStreamSource(stream: ByteStream): AsyncGenerator<Uint8Array> {
   return stream.source();
 }
 
@@ -21,7 +21,7 @@ export function receive(stream: ByteStream): AsyncGenerator<Uint8Array> {
  * Returns an it-pipe sink that writes to the stream and then half-closes it, unless `end` is false. An error aborts the
  * stream.
  */
-export function send(
+export function toStreamSink(
   stream: ByteStream,
   options: { end?: boolean } = {},
 ): (source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) => Promise<void> {
@@ -37,7 +37,7 @@ export function send(
 }
 
 /** Aborts the stream when the signal aborts. Returns a function that removes the listener. */
-export function abortOn(stream: ByteStream, signal: AbortSignal | undefined): () => void {
+export function abortStreamOnSignal(stream: ByteStream, signal: AbortSignal | undefined): () => void {
   if (signal === undefined) return () => {};
   const onAbort = () => stream.abort(asError(signal.reason));
   if (signal.aborted) onAbort();

@@ -8,12 +8,12 @@ import { type Clock, systemClock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { startDeadline } from '../runtime/waiting/deadline.js';
-import { Limit } from '../runtime/waiting/limit.js';
-import { abortOn, FrameReader, writeFrame } from './bulk.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
-import { CHANNEL_SENDS_MAX, LIMITS, PROTOCOLS, type ProtocolName } from './limits.js';
-import { Quota } from './quota.js';
-import { decode, encode, parse } from './rpc.js';
+import { CHANNEL_SENDS_MAX, PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from './limits.js';
+import { PeerRateLimiter } from './quota.js';
+import { decodeJsonMessage, encodeJsonMessage, validateWireMessage } from './rpc.js';
 
 export interface ChannelDef<Up extends z.ZodType = z.ZodType, Down extends z.ZodType = z.ZodType> {
   protocol: ProtocolName;
@@ -31,7 +31,7 @@ export function defineChannel<Up extends z.ZodType, Down extends z.ZodType>(
 
 export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   private readonly reader: FrameReader;
-  private readonly sending = new Limit(1);
+  private readonly sending = new Semaphore(1);
   private waiting = 0;
 
   constructor(
@@ -56,13 +56,13 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
    */
   send(message: z.input<Out>): Promise<void> {
     const { protocol, sends } = this.options;
-    const limits = LIMITS[protocol];
+    const limits = PROTOCOL_LIMITS[protocol];
     if (this.waiting >= CHANNEL_SENDS_MAX) {
       return Promise.reject(wireErrors('too-many', { protocol, limit: CHANNEL_SENDS_MAX, unit: 'waiting' }));
     }
     let bytes: Uint8Array;
     try {
-      bytes = encode(parse(protocol, sends, message));
+      bytes = encodeJsonMessage(validateWireMessage(protocol, sends, message));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -81,10 +81,12 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
    */
   async receive(signal?: AbortSignal): Promise<z.output<In> | undefined> {
     const { protocol, receives } = this.options;
-    const unwatch = abortOn(this.stream, signal);
+    const unwatch = abortStreamOnSignal(this.stream, signal);
     try {
-      const frame = await this.reader.readFrame(LIMITS[protocol].messageBytesMax);
-      return frame === undefined ? undefined : parse(protocol, receives, decode(protocol, frame));
+      const frame = await this.reader.readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
+      return frame === undefined
+        ? undefined
+        : validateWireMessage(protocol, receives, decodeJsonMessage(protocol, frame));
     } catch (error) {
       this.abort(asError(error));
       throw signal?.aborted ? signal.reason : error;
@@ -114,7 +116,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   }
 
   private async limited(work: () => Promise<void>): Promise<void> {
-    const { deadlineMs } = LIMITS[this.options.protocol];
+    const { deadlineMs } = PROTOCOL_LIMITS[this.options.protocol];
     const cancel = this.options.clock.after(deadlineMs, () =>
       this.abort(new Error(`the peer did not read any data for ${deadlineMs} ms`)),
     );
@@ -134,7 +136,7 @@ export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
   signal?: AbortSignal,
   clock: Clock = host.clock ?? systemClock,
 ): Promise<MessageChannel<Up, Down>> {
-  const limit = startDeadline(clock, LIMITS[def.protocol].deadlineMs, signal);
+  const limit = startDeadline(clock, PROTOCOL_LIMITS[def.protocol].deadlineMs, signal);
   try {
     const stream = await host.openStream(peer, PROTOCOLS[def.protocol], limit.signal);
     return new MessageChannel(stream, { protocol: def.protocol, sends: def.up, receives: def.down, clock });
@@ -152,8 +154,8 @@ export async function serveChannel<Up extends z.ZodType, Down extends z.ZodType>
   def: ChannelDef<Up, Down>,
   handleChannel: (channel: MessageChannel<Down, Up>) => Promise<void>,
 ): Promise<void> {
-  const limits = LIMITS[def.protocol];
-  const quota = new Quota({ perMinute: limits.callsPerMinuteMax });
+  const limits = PROTOCOL_LIMITS[def.protocol];
+  const quota = new PeerRateLimiter({ perMinute: limits.callsPerMinuteMax });
   await deps.host.handle(PROTOCOLS[def.protocol], limits, async (stream) => {
     if (!quota.take(stream.remotePeer, deps.clock.monotonic())) {
       throw wireErrors('too-many', { protocol: def.protocol, limit: limits.callsPerMinuteMax, unit: 'a minute' });

@@ -10,12 +10,12 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import { POLICY_HEADER, proxiedPolicy } from '../runtime/http/content-policy.js';
+import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { within } from '../runtime/waiting/deadline.js';
-import type { Places, TunnelAgent } from './http-tunnel.js';
-import { LIMITS } from './limits.js';
-import { KeptShare, SentBody } from './sent-body.js';
+import type { KeyedSemaphore, TunnelAgent } from './http-tunnel.js';
+import { PROTOCOL_LIMITS } from './limits.js';
+import { ReplayableRequestBody, ReplayBufferBudget } from './replayable-body.js';
 
 export type ProxyOutcome =
   | { kind: 'answered' }
@@ -45,12 +45,12 @@ export interface ProxyOptions {
   /** Whether the target is the coordinator, which needs the network's cookies. */
   isRelay?: boolean;
   /** A replayable request body, for retries. By default the body is streamed without buffering. */
-  body?: Pick<SentBody, 'sendTo' | 'stop' | 'release'>;
+  body?: Pick<ReplayableRequestBody, 'sendTo' | 'stop' | 'release'>;
 }
 
 export interface ProxyDeps {
   agent: TunnelAgent;
-  places: Places;
+  places: KeyedSemaphore;
   clock: Clock;
 }
 
@@ -66,7 +66,7 @@ const HOP_BY_HOP = new Set([
   'transfer-encoding',
   'upgrade',
 ]);
-const NO_BUFFERING = new KeptShare({ eachMax: 0, allMax: 0 });
+const NO_BUFFERING = new ReplayBufferBudget({ eachMax: 0, allMax: 0 });
 const ENTRANCE_HEADER = 'x-galaxy-entrance';
 const PROXY_HEADERS = new Set([
   ENTRANCE_HEADER,
@@ -78,7 +78,7 @@ const PROXY_HEADERS = new Set([
   'cookie',
 ]);
 
-export function proxy(
+export function proxyRequestToNode(
   deps: ProxyDeps,
   request: IncomingMessage,
   response: ServerResponse,
@@ -90,7 +90,7 @@ export function proxy(
   // Deadlines are costly, so create one only if the request has to wait for a slot.
   const slot = places.hasRoom(target.peerId)
     ? places.take(target.peerId)
-    : within(clock, LIMITS.http.deadlineMs / 2, undefined, (limit) => places.take(target.peerId, limit));
+    : within(clock, PROTOCOL_LIMITS.http.deadlineMs / 2, undefined, (limit) => places.take(target.peerId, limit));
   return slot.then(
     (release) => send(deps, request, response, target, forwarded, options).finally(release),
     (error: unknown) => ({ kind: 'unreached', error: asError(error) }),
@@ -103,7 +103,12 @@ function send(
   response: ServerResponse,
   target: ProxyTarget,
   forwarded: ForwardedFor,
-  { extra = {}, holdMoved = false, isRelay = false, body = new SentBody(request, NO_BUFFERING) }: ProxyOptions,
+  {
+    extra = {},
+    holdMoved = false,
+    isRelay = false,
+    body = new ReplayableRequestBody(request, NO_BUFFERING),
+  }: ProxyOptions,
 ): Promise<ProxyOutcome> {
   return new Promise((resolve) => {
     let reached = false;
@@ -116,7 +121,7 @@ function send(
       headers: headersForNode(request, forwarded, isRelay),
       setHost: false,
       // This is an idle timeout for both directions. Long jobs are polled, so they never hold a silent connection.
-      timeout: LIMITS.http.deadlineMs * 2,
+      timeout: PROTOCOL_LIMITS.http.deadlineMs * 2,
     });
     const abandon = () => response.writableFinished || upstream.destroy(new Error('the client disconnected'));
     response.once('close', abandon);
@@ -134,7 +139,11 @@ function send(
     upstream.on('timeout', () => upstream.destroy(new Error('the node did not respond in time')));
     upstream.on('information', () => {});
     upstream.once('response', (upstreamResponse) => {
-      if (holdMoved && isMovedResponse(upstreamResponse) && (isSafe(request) || hadNoEffect(upstreamResponse))) {
+      if (
+        holdMoved &&
+        isMovedResponse(upstreamResponse) &&
+        (isSafeToRetryRequest(request) || hadNoEffect(upstreamResponse))
+      ) {
         body.stop(upstream);
         upstreamResponse.on('error', () => {}).resume();
         // The connection can be reused only if the request was sent completely.
@@ -143,8 +152,8 @@ function send(
       }
       body.release();
       const passed = headersForClient(upstreamResponse, target, extra);
-      const policy = passed[POLICY_HEADER];
-      if (typeof policy === 'string') passed[POLICY_HEADER] = proxiedPolicy(policy, request.url ?? '/');
+      const policy = passed[CSP_HEADER];
+      if (typeof policy === 'string') passed[CSP_HEADER] = getProxiedResponseCsp(policy, request.url ?? '/');
       response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.statusMessage, passed);
       if (upstreamResponse.headers['content-type']?.startsWith('text/event-stream')) response.flushHeaders();
       pipeResponse(upstreamResponse, response, () => {
@@ -195,7 +204,7 @@ function headersForNode(request: IncomingMessage, forwarded: ForwardedFor, isRel
     if (!HOP_BY_HOP.has(name) && !PROXY_HEADERS.has(name) && !named.has(name)) headers[name] = value;
   }
   if (request.headers['transfer-encoding'] !== undefined) headers['transfer-encoding'] = 'chunked';
-  const cookie = isRelay ? request.headers.cookie : cookiesForNode(request.headers.cookie);
+  const cookie = isRelay ? request.headers.cookie : stripNetworkCookies(request.headers.cookie);
   if (cookie !== undefined) headers.cookie = cookie;
   // Always forward the request id, even if the client lists it in `Connection`.
   const id = request.headers[REQUEST_ID_HEADER];
@@ -233,7 +242,7 @@ function namedByConnection(value: string | undefined): Set<string> {
 }
 
 /** Whether a request is safe to retry: a GET or HEAD without a method override header, which TUS clients use. */
-export function isSafe({
+export function isSafeToRetryRequest({
   method,
   headers,
 }: {
@@ -244,7 +253,7 @@ export function isSafe({
 }
 
 /** Removes the network's own cookies from a `Cookie` header before it is forwarded to a node. */
-export function cookiesForNode(header: string | undefined): string | undefined {
+export function stripNetworkCookies(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;
   const kept = header.split(';').filter((pair) => !pair.trim().startsWith('galaxy_network'));
   const text = kept.join(';').trim();
@@ -252,7 +261,7 @@ export function cookiesForNode(header: string | undefined): string | undefined {
 }
 
 /** Returns the authenticated PeerId of the peer that tunnelled a request, if any. */
-export function tunnelPeerOf({ socket }: IncomingMessage): string | undefined {
+export function getTunnelPeer({ socket }: IncomingMessage): string | undefined {
   return (socket as { remotePeer?: string }).remotePeer;
 }
 
@@ -260,8 +269,8 @@ export function tunnelPeerOf({ socket }: IncomingMessage): string | undefined {
  * Returns the peers that proxied a request and can read it. The entrance is unauthenticated, so use it only to restrict
  * access.
  */
-export function proxiesOf(request: IncomingMessage): string[] {
-  const peer = tunnelPeerOf(request);
+export function getProxyingPeers(request: IncomingMessage): string[] {
+  const peer = getTunnelPeer(request);
   const entrance = request.headers[ENTRANCE_HEADER];
   if (peer === undefined) return [];
   return typeof entrance === 'string' ? [peer, entrance] : [peer];

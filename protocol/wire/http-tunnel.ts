@@ -1,7 +1,7 @@
 /**
  * Tunnels HTTP/1.1 over `/galaxy/http/1` streams, by wrapping each in a socket-like Duplex for Node's HTTP client and
  * server. Bodies stream with end-to-end backpressure, and keep-alive reuses streams.
- * Requests must first acquire a slot from `Places`. `http.Agent` counts only connections that are already open, so a
+ * Requests must first acquire a slot from `KeyedSemaphore`. `http.Agent` counts only connections that are already open, so a
  * burst would otherwise exceed the muxer's stream limit.
  */
 import http from 'node:http';
@@ -10,8 +10,8 @@ import type { Cancel, Clock } from '../runtime/clock.js';
 import { asError, defineErrors } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { within } from '../runtime/waiting/deadline.js';
-import { Limit } from '../runtime/waiting/limit.js';
-import { LIMITS, PROTOCOLS } from './limits.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from './limits.js';
 
 export const tunnelErrors = defineErrors('tunnel', {
   busy: {
@@ -163,7 +163,7 @@ export class TunnelAgent extends http.Agent {
   ): undefined {
     const done = callback as (error: Error | null, socket?: Duplex) => void;
     const { host, clock } = this.deps;
-    within(clock, LIMITS.http.deadlineMs / 4, undefined, (limit) =>
+    within(clock, PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
       host.openStream(String(options.host), PROTOCOLS.http, limit),
     ).then(
       (stream) => done(null, toDuplex(stream, this.deps)),
@@ -174,8 +174,8 @@ export class TunnelAgent extends http.Agent {
 }
 
 /** A semaphore per key, each with a bounded wait queue. */
-export class Places {
-  private readonly keys = new Map<string, Limit>();
+export class KeyedSemaphore {
+  private readonly keys = new Map<string, Semaphore>();
 
   constructor(private readonly options: { placesMax: number; waitingMax: number }) {}
 
@@ -187,7 +187,7 @@ export class Places {
     signal?.throwIfAborted();
     const { placesMax, waitingMax } = this.options;
     const full = () => tunnelErrors('busy', { max: placesMax });
-    const limit = this.keys.get(key) ?? new Limit(placesMax, { max: waitingMax, full });
+    const limit = this.keys.get(key) ?? new Semaphore(placesMax, { max: waitingMax, full });
     this.keys.set(key, limit);
     await limit.enter(signal);
     let isReleased = false;

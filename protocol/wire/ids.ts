@@ -10,7 +10,7 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
-import { Background } from '../runtime/lifecycle.js';
+import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import { readJson, type Store } from '../runtime/store/store.js';
@@ -63,14 +63,14 @@ export class IdSource {
   private prefix: string | undefined;
   private renewing = false;
   private cancelTick: Cancel | undefined;
-  private background: Background;
+  private background: BackgroundTasks;
 
   constructor(
     private readonly deps: IdSourceDeps,
     private readonly options: IdSourceOptions,
   ) {
     this.number = options.nodeNumber ?? -1;
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   async start(): Promise<void> {
@@ -110,7 +110,7 @@ export class IdSource {
 
   /** Whether this node issued the id, before or after it joined a network. Meaningless for a derived id. */
   isOwn(id: EntityId): boolean {
-    return [this.number, this.drawnNumber].includes(nodeNumberOf(id));
+    return [this.number, this.drawnNumber].includes(getNodeNumberFromId(id));
   }
 
   /**
@@ -179,7 +179,7 @@ export class IdSource {
 }
 
 /** Derives a deterministic id from a parent id and a position, so that all nodes compute the same one. */
-export function derivedId(parent: EntityId, ...position: (string | number)[]): EntityId {
+export function deriveEntityId(parent: EntityId, ...position: (string | number)[]): EntityId {
   return hash('sha256', JSON.stringify([parent, ...position])).slice(0, 16);
 }
 
@@ -189,6 +189,6 @@ function getIdPrefix(ms: number, nodeNumber: number): string {
 }
 
 /** Returns the number of the node that issued an id. Meaningless for a derived id. */
-export function nodeNumberOf(id: EntityId): number {
+export function getNodeNumberFromId(id: EntityId): number {
   return Number((BigInt(`0x${id}`) >> 5n) % BigInt(NODE_NUMBERS));
 }

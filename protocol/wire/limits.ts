@@ -40,7 +40,7 @@ export interface ProtocolLimits {
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
+export const PROTOCOL_LIMITS: Record<ProtocolName, ProtocolLimits> = {
   join: {
     messageBytesMax: 64 * KiB,
     inboundStreamsMax: 32,
@@ -191,7 +191,7 @@ export const CHANNEL_SENDS_MAX = 256;
 /** Maximum size of a gossip message. */
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /** Maximum size of the status digest in a heartbeat. */
-export const DIGEST_BYTES_MAX = 2 * KiB;
+export const HEARTBEAT_DIGEST_BYTES_MAX = 2 * KiB;
 /** Maximum number of peers whose status digests or rate limits are tracked. */
 export const PEERS_MAX = 10_000;
 
@@ -211,7 +211,7 @@ export const BLOB_OFFER_MANIFEST_BYTES_MAX = 1 * MiB;
 /** Maximum number of chunks per get request. */
 export const BLOB_GET_CHUNKS_MAX = 16;
 /** Number of pipelined chunk requests per source. */
-export const BLOB_GETS_AT_ONCE = 2;
+export const BLOB_GET_CONCURRENCY = 2;
 /** Maximum number of blob ids per have request. */
 export const BLOB_HAVE_IDS_MAX = 4096;
 /** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_MAX` limits the chunks. */
@@ -224,27 +224,27 @@ export const BLOB_UNSYNCED_MAX = 512;
 export const BLOB_READ_AHEAD_BYTES_MAX = 4 * MiB;
 export const BLOB_READ_AHEAD_MAX = 32;
 /** Maximum number of sources that one fetch uses concurrently. */
-export const BLOB_SOURCES_AT_ONCE = 4;
+export const BLOB_SOURCE_CONCURRENCY = 4;
 /** Maximum number of candidate sources per fetch. */
 export const BLOB_SOURCES_MAX = 64;
 /** Time without progress after which a fetch also tries the next source. */
 export const BLOB_HEDGE_MS = 1000;
 /** Maximum number of concurrent fetches. More are queued, up to `BLOB_FETCHES_MAX` in total. */
-export const BLOB_FETCHES_AT_ONCE = 24;
+export const BLOB_FETCH_CONCURRENCY = 24;
 export const BLOB_FETCHES_MAX = 10_000;
 /** Maximum size of a blob that is fetched over a shared, pipelined stream. */
 export const BLOB_BATCHED_BYTES_MAX = 256 * KiB;
 /** Maximum number of concurrent small blob fetches, in addition to ordinary fetches. */
-export const BLOB_BATCHED_AT_ONCE = 512;
+export const SMALL_BLOB_FETCH_CONCURRENCY = 512;
 /** Maximum number of shared streams for small blobs per source. */
 export const BLOB_BATCHED_STREAMS_MAX = 4;
 /** Time allowed for a peer to close a blob stream after the last exchange. */
-export const BLOB_CLOSE_MS = 2000;
+export const BLOB_STREAM_CLOSE_TIMEOUT_MS = 2000;
 /** Minimum transfer size for a fast channel. Below it, the setup costs more time than it saves. */
-export const LANE_BYTES_MIN = 8 * MiB;
+export const FAST_CHANNEL_BYTES_MIN = 8 * MiB;
 /** Timeout for one side's attempt to connect a fast channel, including the handshake. */
-export const LANE_DIAL_MS = 3000;
+export const FAST_CHANNEL_DIAL_TIMEOUT_MS = 3000;
 /** Back-off period after a fast channel to a peer failed to open. */
-export const LANE_REST_MS = 10 * 60_000;
+export const FAST_CHANNEL_BACKOFF_MS = 10 * 60_000;
 /** Back-off period after an open fast channel to a peer broke. */
-export const LANE_BROKEN_MS = 60_000;
+export const FAST_CHANNEL_BROKEN_BACKOFF_MS = 60_000;

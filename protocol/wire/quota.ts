@@ -1,7 +1,7 @@
 /** A token bucket rate limiter per peer. */
 import { PEERS_MAX } from './limits.js';
 
-export class Quota {
+export class PeerRateLimiter {
   private readonly buckets = new Map<string, { left: number; at: number }>();
 
   constructor(private readonly options: { perMinute: number; peersMax?: number }) {}

@@ -10,25 +10,25 @@
 import { z } from 'zod';
 import { type Cancel, type Clock, systemClock } from '../runtime/clock.js';
 import { DomainError, type ErrorData, errorFromCode } from '../runtime/errors.js';
-import { isWithin } from '../runtime/json-bounds.js';
+import { isWithinJsonLimits } from '../runtime/json-bounds.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { ByteStream, Host } from '../runtime/p2p/host.js';
-import { check, sentenceOf } from '../runtime/text/schema-words.js';
-import { orAborted, startDeadline } from '../runtime/waiting/deadline.js';
-import { Limit } from '../runtime/waiting/limit.js';
-import { markWork } from '../runtime/work-marks.js';
-import { abortOn, FrameReader, writeFrame } from './bulk.js';
+import { formatSchemaProblem, validateWithSchema } from '../runtime/text/schema-messages.js';
+import { raceWithAbortSignal, startDeadline } from '../runtime/waiting/deadline.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { markTaskActivity } from '../runtime/work-marks.js';
+import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
 import {
   CALL_STREAM_IDLE_MS,
   CALLS_WAITING_MAX,
-  LIMITS,
   MESSAGE_DEPTH_MAX,
   MESSAGE_FIELDS_MAX,
+  PROTOCOL_LIMITS,
   PROTOCOLS,
   type ProtocolName,
 } from './limits.js';
-import { Quota } from './quota.js';
+import { PeerRateLimiter } from './quota.js';
 
 export interface CallDef<Req extends z.ZodType = z.ZodType, Res extends z.ZodType = z.ZodType> {
   protocol: ProtocolName;
@@ -49,21 +49,21 @@ export interface CallContext {
   signal: AbortSignal;
 }
 
-/** An RPC method with its handler. Create it with `answer`, which checks that their types match. */
-export interface AnsweredCall {
+/** An RPC method with its handler. Create it with `defineRpcHandler`, which checks that their types match. */
+export interface RpcHandler {
   def: CallDef;
   handle(request: unknown, context: CallContext): Promise<unknown>;
 }
 
-export function answer<Req extends z.ZodType, Res extends z.ZodType>(
+export function defineRpcHandler<Req extends z.ZodType, Res extends z.ZodType>(
   def: CallDef<Req, Res>,
   handle: (request: z.output<Req>, context: CallContext) => Promise<z.input<Res>>,
-): AnsweredCall {
+): RpcHandler {
   return { def, handle: (request, context) => handle(request as z.output<Req>, context) };
 }
 
 /** Wraps RPC handlers so that each call is rejected if `checkCaller` throws. */
-export function withCallerCheck(calls: readonly AnsweredCall[], checkCaller: (peer: string) => void): AnsweredCall[] {
+export function withCallerCheck(calls: readonly RpcHandler[], checkCaller: (peer: string) => void): RpcHandler[] {
   return calls.map(({ def, handle }) => ({
     def,
     async handle(request, context) {
@@ -89,14 +89,14 @@ const responseFrame = z.union([
 export async function serveCalls(
   deps: { host: Pick<Host, 'handle'>; clock: Clock; log: Logger },
   protocol: ProtocolName,
-  calls: readonly AnsweredCall[],
+  calls: readonly RpcHandler[],
 ): Promise<void> {
-  const limits = LIMITS[protocol];
+  const limits = PROTOCOL_LIMITS[protocol];
   const byName = new Map(calls.map((call) => [call.def.name, call]));
   if (byName.size !== calls.length) throw new Error(`duplicate RPC handler for protocol ${protocol}`);
   for (const { def } of calls)
     if (def.protocol !== protocol) throw new Error(`${def.name} does not belong to protocol ${protocol}`);
-  const quota = new Quota({ perMinute: limits.callsPerMinuteMax });
+  const quota = new PeerRateLimiter({ perMinute: limits.callsPerMinuteMax });
 
   const respond = async (frame: Uint8Array, peer: string, ended: AbortSignal): Promise<Uint8Array> => {
     let method = '?';
@@ -104,13 +104,13 @@ export async function serveCalls(
       if (!quota.take(peer, deps.clock.monotonic())) {
         throw wireErrors('too-many', { protocol, limit: limits.callsPerMinuteMax, unit: 'a minute' });
       }
-      const request = parse(protocol, requestFrame, decode(protocol, frame));
+      const request = validateWireMessage(protocol, requestFrame, decodeJsonMessage(protocol, frame));
       method = request.call;
       const call = byName.get(method);
       if (call === undefined) throw wireErrors('unknown-method', { protocol, method });
       const work = `call ${protocol}/${call.def.name}`;
-      markWork(work, 'runs');
-      const body = parse(protocol, call.def.request, request.body);
+      markTaskActivity(work, 'runs');
+      const body = validateWireMessage(protocol, call.def.request, request.body);
       const gone = () =>
         ended.aborted
           ? wireErrors('closed', { protocol, peer })
@@ -118,12 +118,12 @@ export async function serveCalls(
       const limit = startDeadline(deps.clock, limits.deadlineMs, ended);
       let result: unknown;
       try {
-        result = await orAborted(call.handle(body, { peer, signal: limit.signal }), limit.signal, gone);
+        result = await raceWithAbortSignal(call.handle(body, { peer, signal: limit.signal }), limit.signal, gone);
       } finally {
         limit.cancel();
-        markWork(work, 'ends');
+        markTaskActivity(work, 'ends');
       }
-      const bytes = encode({ ok: parse(protocol, call.def.response, result) ?? null });
+      const bytes = encodeJsonMessage({ ok: validateWireMessage(protocol, call.def.response, result) ?? null });
       if (bytes.byteLength > limits.messageBytesMax) {
         throw wireErrors('too-large', { protocol, bytes: bytes.byteLength, limit: limits.messageBytesMax });
       }
@@ -131,7 +131,9 @@ export async function serveCalls(
     } catch (error) {
       if (!(error instanceof DomainError)) deps.log.error({ protocol, method, err: error }, 'RPC handler failed');
       const known = error instanceof DomainError ? error : wireErrors('internal', { protocol, method });
-      return encode({ error: { code: known.code, message: known.message, data: withoutUndefined(known.data) } });
+      return encodeJsonMessage({
+        error: { code: known.code, message: known.message, data: withoutUndefined(known.data) },
+      });
     }
   };
 
@@ -148,7 +150,9 @@ export async function serveCalls(
         if (!(error instanceof DomainError) || stream.closed) throw error;
         await writeFrame(
           stream,
-          encode({ error: { code: error.code, message: error.message, data: withoutUndefined(error.data) } }),
+          encodeJsonMessage({
+            error: { code: error.code, message: error.message, data: withoutUndefined(error.data) },
+          }),
         );
         return;
       } finally {
@@ -173,7 +177,7 @@ export async function serveCalls(
  * @throws The remote error, `wire/timeout`, `wire/closed`, `wire/too-large`, `wire/malformed`, `wire/too-many`, host
  * errors, or the signal's reason
  */
-export async function call<Req extends z.ZodType, Res extends z.ZodType>(
+export async function callPeer<Req extends z.ZodType, Res extends z.ZodType>(
   host: Pick<Host, 'openStream'> & Partial<Pick<Host, 'clock'>>,
   peer: string,
   def: CallDef<Req, Res>,
@@ -182,8 +186,8 @@ export async function call<Req extends z.ZodType, Res extends z.ZodType>(
   clock: Clock = host.clock ?? systemClock,
 ): Promise<z.output<Res>> {
   const { protocol, name: method } = def;
-  const limits = LIMITS[protocol];
-  const frame = encode({ call: method, body: parse(protocol, def.request, request) });
+  const limits = PROTOCOL_LIMITS[protocol];
+  const frame = encodeJsonMessage({ call: method, body: validateWireMessage(protocol, def.request, request) });
   if (frame.byteLength > limits.messageBytesMax) {
     throw wireErrors('too-large', { protocol, bytes: frame.byteLength, limit: limits.messageBytesMax });
   }
@@ -194,7 +198,7 @@ export async function call<Req extends z.ZodType, Res extends z.ZodType>(
   try {
     const pool = getPool(host, peer, protocol, clock);
     const pooled = await pool.take(limit.signal);
-    const unwatch = abortOn(pooled.stream, limit.signal);
+    const unwatch = abortStreamOnSignal(pooled.stream, limit.signal);
     try {
       await writeFrame(pooled.stream, frame);
       bytes = await pooled.reader.readFrame(limits.messageBytesMax);
@@ -208,9 +212,9 @@ export async function call<Req extends z.ZodType, Res extends z.ZodType>(
     limit.cancel();
   }
   if (bytes === undefined) throw wireErrors('closed', { protocol, peer });
-  const reply = parse(protocol, responseFrame, decode(protocol, bytes));
+  const reply = validateWireMessage(protocol, responseFrame, decodeJsonMessage(protocol, bytes));
   if ('error' in reply) throw errorFromCode(reply.error.code, reply.error.data as ErrorData, reply.error.message);
-  return parse(protocol, def.response, reply.ok);
+  return validateWireMessage(protocol, def.response, reply.ok);
 }
 
 interface PooledStream {
@@ -222,7 +226,7 @@ interface PooledStream {
 /** A size-limited pool of reusable streams to one peer for one protocol. */
 class StreamPool {
   private readonly idle: PooledStream[] = [];
-  private readonly permits: Limit;
+  private readonly permits: Semaphore;
 
   constructor(
     private readonly host: Pick<Host, 'openStream'>,
@@ -232,7 +236,7 @@ class StreamPool {
     private readonly onEmpty: () => void,
   ) {
     const full = () => wireErrors('too-many', { protocol, limit: CALLS_WAITING_MAX, unit: 'waiting' });
-    this.permits = new Limit(LIMITS[protocol].outboundStreamsMax, { max: CALLS_WAITING_MAX, full });
+    this.permits = new Semaphore(PROTOCOL_LIMITS[protocol].outboundStreamsMax, { max: CALLS_WAITING_MAX, full });
   }
 
   async take(signal: AbortSignal): Promise<PooledStream> {
@@ -295,7 +299,7 @@ function getPool(host: Pick<Host, 'openStream'>, peer: string, protocol: Protoco
 }
 
 /** Serialises a message as UTF-8 JSON. */
-export function encode(value: unknown): Uint8Array {
+export function encodeJsonMessage(value: unknown): Uint8Array {
   return Buffer.from(JSON.stringify(value));
 }
 
@@ -303,14 +307,14 @@ export function encode(value: unknown): Uint8Array {
  * Parses a JSON message and checks its depth and width.
  * @throws `wire/malformed`
  */
-export function decode(protocol: ProtocolName, bytes: Uint8Array): unknown {
+export function decodeJsonMessage(protocol: ProtocolName, bytes: Uint8Array): unknown {
   let value: unknown;
   try {
     value = JSON.parse(utf8.decode(bytes));
   } catch (cause) {
     throw wireErrors('malformed', { protocol, reason: 'it is not JSON' }, { cause });
   }
-  if (isWithin(value, { depthMax: MESSAGE_DEPTH_MAX, fieldsMax: MESSAGE_FIELDS_MAX })) return value;
+  if (isWithinJsonLimits(value, { depthMax: MESSAGE_DEPTH_MAX, fieldsMax: MESSAGE_FIELDS_MAX })) return value;
   throw wireErrors('malformed', { protocol, reason: 'it is nested too deeply, or has too many fields' });
 }
 
@@ -318,10 +322,14 @@ export function decode(protocol: ProtocolName, bytes: Uint8Array): unknown {
  * Validates a message against a schema.
  * @throws `wire/malformed`, naming the invalid field
  */
-export function parse<S extends z.ZodType>(protocol: ProtocolName, schema: S, value: unknown): z.output<S> {
-  const { data, problem } = check(schema, value);
+export function validateWireMessage<S extends z.ZodType>(
+  protocol: ProtocolName,
+  schema: S,
+  value: unknown,
+): z.output<S> {
+  const { data, problem } = validateWithSchema(schema, value);
   if (problem === undefined) return data;
-  throw wireErrors('malformed', { protocol, reason: sentenceOf(problem) });
+  throw wireErrors('malformed', { protocol, reason: formatSchemaProblem(problem) });
 }
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });

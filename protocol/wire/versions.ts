@@ -1,6 +1,6 @@
 /**
  * Version compatibility. Each peer states its version and the oldest that it supports; they are compatible if each
- * satisfies the other's minimum. See docs/PROTOCOL.md, "Versions".
+ * satisfies the other's minimum. See docs/design/protocol/README.md, "Versions".
  */
 
 /** The oldest supported peer version. A release may raise it to the previous release at most. */
@@ -14,7 +14,7 @@ export const FIRST_VERSION = '0.1.0';
 const UPGRADED_VERSION = '0.3.0';
 
 /** Whether a version is 0.3.0 or later. An unknown version counts as older. */
-export function isUpgradedVersion(version: string | undefined): boolean {
+export function isAtLeastVersion030(version: string | undefined): boolean {
   return version !== undefined && compareVersions(version, UPGRADED_VERSION) >= 0;
 }
 
@@ -22,9 +22,11 @@ export function isUpgradedVersion(version: string | undefined): boolean {
  * Whether a member is compatible with the log entries of 0.3.0. Members that never registered or have left do not
  * matter.
  */
-export function allowsUpgrade(member: { state: string; version?: string | undefined } | undefined): boolean {
+export function isMemberReadyForVersion030(
+  member: { state: string; version?: string | undefined } | undefined,
+): boolean {
   if (member === undefined) return false;
-  return ['joined', 'drained', 'revoked'].includes(member.state) || isUpgradedVersion(member.version);
+  return ['joined', 'drained', 'revoked'].includes(member.state) || isAtLeastVersion030(member.version);
 }
 
 export interface VersionRange {
@@ -34,14 +36,14 @@ export interface VersionRange {
 }
 
 /** A version incompatibility: the side that must upgrade, its version and the minimum version required. */
-export interface Mismatch {
+export interface VersionMismatch {
   behind: 'own' | 'other';
   version: string;
   needed: string;
 }
 
 /** Returns the incompatibility between two peers' versions, or undefined if they are compatible. */
-export function mismatchOf(own: VersionRange, other: VersionRange): Mismatch | undefined {
+export function findVersionMismatch(own: VersionRange, other: VersionRange): VersionMismatch | undefined {
   if (own.oldest !== undefined && compareVersions(other.version, own.oldest) < 0) {
     return { behind: 'other', version: other.version, needed: own.oldest };
   }

@@ -1,15 +1,19 @@
 /** The cost of advertising tools for a node and the coordinator. No two nodes have the same catalog. */
-import { gapsFor } from '../../coordinator/homes/fit.js';
-import { nearest, type RoutingNode } from '../../coordinator/members/routing.js';
-import { Catalog, fingerprintOf } from '../../protocol/account/catalog.js';
-import type { Need } from '../../protocol/account/needs.js';
-import { encode } from '../../protocol/wire/rpc.js';
+import { createRequirementGapCounter } from '../../coordinator/homes/fit.js';
+import { chooseBestNode, type RoutingNode } from '../../coordinator/members/routing.js';
+import { CapabilityCatalog, fingerprintRequirement } from '../../protocol/account/catalog.js';
+import type { RunRequirement } from '../../protocol/account/needs.js';
+import { encodeJsonMessage } from '../../protocol/wire/rpc.js';
 import { Figures, type Row } from './rows.js';
 
 const OPEN_NEEDS = 10;
 const RECENT_NEEDS = 30;
 
-const tool = (number: number): Need => ({ kind: 'tool', id: `toolshed.example/repos/iuc/${number}`, version: '1.0' });
+const tool = (number: number): RunRequirement => ({
+  kind: 'tool',
+  id: `toolshed.example/repos/iuc/${number}`,
+  version: '1.0',
+});
 const toolsFrom = (first: number, length: number) => Array.from({ length }, (_, index) => tool(first + index));
 
 export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: number[]; tools: number }): Row[] {
@@ -24,18 +28,18 @@ export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: numb
       return result;
     };
     const catalogs = Array.from({ length: count }, (_, node) => {
-      const catalog = timed('build', () => Catalog.of(toolsFrom(node, tools)));
-      add('sent by a node', encode({ catalog: catalog.bytes.toString('base64') }).length / 1e3, 'kB');
+      const catalog = timed('build', () => CapabilityCatalog.of(toolsFrom(node, tools)));
+      add('sent by a node', encodeJsonMessage({ catalog: catalog.bytes.toString('base64') }).length / 1e3, 'kB');
       return catalog;
     });
     add('at the coordinator', catalogs.reduce((sum, { bytes }) => sum + bytes.length, 0) / 1e6, 'MB');
     const known = { of: (peer: string) => catalogs[Number(peer)], isOld: () => false };
     for (let run = 0; run < runs; run++) {
-      const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintOf);
-      const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintOf);
+      const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintRequirement);
+      const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintRequirement);
       timed('choice of a home', () => {
-        const gapOf = gapsFor({ open, recent }, known);
-        return nearest(
+        const gapOf = createRequirementGapCounter({ open, recent }, known);
+        return chooseBestNode(
           {},
           catalogs.map((_, node) => ({ ...idleNode(String(node)), gap: gapOf(String(node)) })),
         );

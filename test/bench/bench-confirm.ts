@@ -7,9 +7,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { endAllPrograms } from '../../bin/demo/processes.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { killAllPrograms } from '../../bin/demo/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { Figures, percentile, type Row } from './rows.js';
@@ -37,9 +37,9 @@ export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
       ...address('network.listen', line.port),
       ...address('network.announce', await listen(relay)),
     ]);
-    const node = await network.startNode('home', PLACES.uppsala);
+    const node = await network.startNode('home', DEMO_INSTITUTIONS.uppsala);
     await network.join('home');
-    const user = new Visitor(node.ready.url);
+    const user = new SimulatedUser(node.ready.url);
     await user.signUp('ada@example.org', 'ada', 'a password for the bench');
     const history = (await user.currentHistory()).id;
     let count = 0;
@@ -53,7 +53,7 @@ export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
     await measure(Math.max(...CLIENTS), WAIT_SECONDS);
     return await compare(line, measure, options.runs);
   } finally {
-    await endAllPrograms();
+    await killAllPrograms();
     relay.close();
     await rm(folder, { recursive: true, force: true });
   }

@@ -11,16 +11,16 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { HANDLER_DEFAULTS, HandlerPool } from '../../node/jobs/handler/handler-pool.js';
-import { noOtherHome } from '../../node/jobs/handover/outbox.js';
-import type { Submission } from '../../node/jobs/job.js';
+import { standaloneHomeNodeClient } from '../../node/jobs/handover/outbox.js';
+import type { JobSubmission } from '../../node/jobs/job.js';
 import { JOB_DEFAULTS, JobManager } from '../../node/jobs/manager.js';
 import { JOB_NAMESPACES } from '../../node/jobs/namespaces.js';
-import type { Executor, RunEvents, RunSpec } from '../../node/jobs/run-spec.js';
-import { quoted } from '../../node/jobs/runners/enclosed.js';
+import type { JobExecutor, RunEvents, RunSpec } from '../../node/jobs/run-spec.js';
+import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { LeaseSource } from '../../protocol/log/account-log.js';
-import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
+import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
@@ -28,7 +28,7 @@ import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore, type Store } from '../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
-import { derivedId } from '../../protocol/wire/ids.js';
+import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { bareCommit, type Measured, measureFloor, WARM_UP } from './floor.js';
 import { listenAt, Moments } from './moments.js';
 import { type Probe, probesOf } from './probes.js';
@@ -226,7 +226,7 @@ async function withJobs<T>(
   const leases: LeaseSource = { current: (account) => ({ account, epoch: 0, token }) };
   const storeFolder = join(folder, 'store');
   const store = await openStore(storeFolder);
-  const trust = createSegmentTrust({ signer: key, coordinator: () => undefined });
+  const trust = createSegmentAuthenticator({ signer: key, coordinator: () => undefined });
   const accountLog = await openAccountLog({ store, clock, random, log, leases, trust }, { folder: storeFolder });
   const blobs = await openBlobStore(
     { store, clock, random, log },
@@ -249,12 +249,12 @@ async function withJobs<T>(
       toolbox: new TrivialToolbox(pipe),
       tables: { table: () => undefined },
       executor: polling ?? pool,
-      home: noOtherHome,
+      home: standaloneHomeNodeClient,
       bringBlob: () => Promise.reject(new Error('there is no other node')),
       clock,
       logger: log,
       ids: { next: () => (++lastId).toString(16).padStart(16, '0') },
-      derivedId,
+      derivedId: deriveEntityId,
     },
     {
       ...JOB_DEFAULTS,
@@ -290,7 +290,7 @@ async function withJobs<T>(
 }
 
 /** Lets the dispatcher see free slots only in the moment after a timer has read the queue from the store. */
-class PollingExecutor implements Executor {
+class PollingExecutor implements JobExecutor {
   private readonly listeners = new Set<() => void>();
   private open = false;
   private stopTimer: () => void = () => {};
@@ -360,11 +360,11 @@ class TrivialToolbox implements Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare'>
 
   prepare(...[, , , { workFolder }]: Parameters<Toolbox['prepare']>) {
     const [job] = basename(dirname(workFolder)).split('-');
-    return { script: `echo ${job} >${quoted(this.pipe)}`, configFiles: [], environment: {}, failureRules: [] };
+    return { script: `echo ${job} >${quoteForShell(this.pipe)}`, configFiles: [], environment: {}, failureRules: [] };
   }
 }
 
-function trivialJob(): Submission {
+function trivialJob(): JobSubmission {
   const output = { name: 'out', label: 'nothing', extension: 'txt', hidden: false };
   return { tool: 'nothing', toolVersion: '1', history: HISTORY, state: {}, inputs: {}, outputs: [output] };
 }

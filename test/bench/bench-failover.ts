@@ -6,9 +6,9 @@
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { blobFiles } from '../../bin/demo/hashes.js';
+import { listBlobFiles } from '../../bin/demo/hashes.js';
 import type { RunningNode } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import type { RunningEtcd } from '../support/etcd.js';
 import { startEtcd } from '../support/etcd.js';
@@ -101,7 +101,7 @@ async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }:
   const signsUp = () => {
     signal.throwIfAborted();
     const name = `user-${count++}`;
-    return new Visitor(node.ready.url).signUp(`${name}@example.org`, name, 'a password for the bench').then(
+    return new SimulatedUser(node.ready.url).signUp(`${name}@example.org`, name, 'a password for the bench').then(
       () => true,
       () => false,
     );
@@ -111,7 +111,7 @@ async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }:
 }
 
 async function assertLacks(node: RunningNode, bytes: number): Promise<void> {
-  for (const file of await blobFiles(node.folder, { unfinished: true })) {
+  for (const file of await listBlobFiles(node.folder, { unfinished: true })) {
     if ((await stat(file)).size === bytes)
       throw new Error(`${node.place.name} had the dataset before it was asked for`);
   }

@@ -3,7 +3,7 @@
  * newest, can be read there. Stores, logs and libp2p hosts are real; the former home is gone. `log partner` followed the account's
  * log before, as two nodes of the network do; `stranger` has nothing of it and reads it from that one.
  */
-import type { Draft } from '../../protocol/account/entry.js';
+import type { DraftEntry } from '../../protocol/account/entry.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { ACCOUNT, type TestNode, World } from '../support/homes-world.js';
 import { longUsedAccount } from './open/entries.js';
@@ -58,7 +58,7 @@ async function fill(
   const { epoch, token } = world.lease(ACCOUNT, 1, home);
   await home.leases.grant(ACCOUNT, epoch, token);
   const key = { account: ACCOUNT, epoch, writer: home.log.writer };
-  let drafts: Draft[] = [];
+  let drafts: DraftEntry[] = [];
   let given = 0;
   const give = async () => {
     signal.throwIfAborted();

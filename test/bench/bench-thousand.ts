@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { Figures, type Row } from './rows.js';
 import { Client } from './thousand/client.js';
 import { Cluster, NODES, type NodeName } from './thousand/cluster.js';
@@ -98,7 +98,7 @@ class Rush {
       await Promise.all(NODES.map((name) => this.cluster.kill(name)));
       await Promise.all(NODES.map((name) => this.cluster.start(name)));
       await this.settle('after the restart');
-      const limit = new Limit(CHORES_MAX);
+      const limit = new Semaphore(CHORES_MAX);
       await Promise.all(this.users.map((user) => limit.run(() => user.readAll())));
       return this.measured();
     } finally {
@@ -113,7 +113,7 @@ class Rush {
     const { signal } = this.over;
     options.say(`making ${options.users} users`);
     const admins = NODES.map((name) => new Client({ signal }, { url: cluster.urlOf(name), key: cluster.masterKey }));
-    const limit = new Limit(CHORES_MAX);
+    const limit = new Semaphore(CHORES_MAX);
     const make = async (number: number) => {
       const admin = admins[number % admins.length] as Client;
       const count = this.users.push(await User.create({ admin, signal }, number, cluster.url));

@@ -10,9 +10,9 @@ import { z } from 'zod';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
 import { compileTemplate, type Template } from '../../node/toolbox/cheetah/template.js';
 import { createToolbox } from '../../node/toolbox/toolbox.js';
-import { importBoundary, SourceLibrary, sourceOf } from '../../node/toolbox/wrapper/sources.js';
+import { createHashedSourceFile, getImportRootFolder, SourceFileCache } from '../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../node/toolbox/wrapper/wrapper-file.js';
-import { element, templateOf } from '../../node/toolbox/wrapper/wrapper-xml.js';
+import { childElement, getTextWithLocation } from '../../node/toolbox/wrapper/wrapper-xml.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -231,11 +231,11 @@ const PLACE = { file: 'command', line: 1 };
 
 async function caseOf(job: MixedJob, folder: string): Promise<Case> {
   const { file } = job.tool;
-  const wrapper = sourceOf(file, await readFile(file));
-  const { root } = await expandWrapper(wrapper, importBoundary(folder, 'folder'), new SourceLibrary());
-  const command = element(root, 'command');
+  const wrapper = createHashedSourceFile(file, await readFile(file));
+  const { root } = await expandWrapper(wrapper, getImportRootFolder(folder, 'folder'), new SourceFileCache());
+  const command = childElement(root, 'command');
   if (!command) throw new Error(`${file} has no command`);
-  const { text } = templateOf(command);
+  const { text } = getTextWithLocation(command);
   return { source: text, job, template: compileTemplate(text, PLACE) };
 }
 

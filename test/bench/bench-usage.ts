@@ -1,11 +1,11 @@
 /** How long each named report takes over years of usage records, as the command that an operator types. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { commandJson } from '../../bin/demo/network.js';
-import { Engine, inChildProcess } from '../../protocol/ops/usage/engine.js';
-import { MERGED_MAX, stateOf, UsageFiles } from '../../protocol/ops/usage/files.js';
-import { horizonOf, USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
-import { reportList } from '../../protocol/ops/usage/named-reports.js';
+import { runJsonCommand } from '../../bin/demo/network.js';
+import { createDuckDbProcessRunner, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
+import { MERGE_BATCH_LIMITS, readUsageState, UsageFiles } from '../../protocol/ops/usage/files.js';
+import { getUsageRetentionWindow, USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
+import { listUsageReports } from '../../protocol/ops/usage/named-reports.js';
 import { TABLE_NAMES, USAGE_FORMAT } from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
 import { scratchFolder } from '../support/processes.js';
@@ -30,17 +30,17 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Ro
   const { runs, records, keep, say, signal } = options;
   const scratch = keep === undefined ? scratchFolder('galaxy-bench-usage-') : { path: keep, remove() {} };
   const data = join(scratch.path, `coordinator-${records}-${options.days}`);
-  const command = (...args: string[]) => commandJson('galaxy-coordinator', [...args, '--data', data]);
+  const command = (...args: string[]) => runJsonCommand('galaxy-coordinator', [...args, '--data', data]);
   try {
     if (!existsSync(data)) await command('init');
     const folder = join(data, USAGE_FOLDER);
-    if (!(await stateOf(folder))?.isFilled) await fill(folder, options);
+    if (!(await readUsageState(folder))?.isFilled) await fill(folder, options);
     const total = await command('query', `SELECT ${TABLE_NAMES.map((t) => `(SELECT count(*) FROM ${t})`).join(' + ')}`);
     if (String(total.rows) !== String(records)) throw new Error(`there are ${total.rows} records, not ${records}`);
     const figures = new Figures();
     for (let run = 1; run <= runs; run++) {
       say(`run ${run} of ${runs}`);
-      for (const { name } of reportList()) {
+      for (const { name } of listUsageReports()) {
         signal.throwIfAborted();
         const [began, cpu] = [clock.monotonic(), cpuOfChildren()];
         const { rows } = await command('report', name, '--all');
@@ -57,7 +57,7 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Ro
 }
 
 async function fill(folder: string, { records, days, say, signal }: UsageBenchOptions): Promise<void> {
-  const files = new UsageFiles({ engine: new Engine(inChildProcess(clock)) }, folder);
+  const files = new UsageFiles({ engine: new UsageQueryEngine(createDuckDbProcessRunner(clock)) }, folder);
   await files.beginAnew({ format: USAGE_FORMAT, source: 'bench', generation: 'bench', merged: 0, isFilled: false });
   const [now, spanMs] = [clock.now(), days * 86_400_000];
   const add = (first: number, end: number) => {
@@ -69,8 +69,8 @@ async function fill(folder: string, { records, days, say, signal }: UsageBenchOp
     signal.throwIfAborted();
     const end = Math.min(records, first + BATCH_ROWS);
     await add(first, end);
-    if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < MERGED_MAX.bytes) continue;
-    do await files.merge(horizonOf(now, null), signal);
+    if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < MERGE_BATCH_LIMITS.bytes) continue;
+    do await files.merge(getUsageRetentionWindow(now, null), signal);
     while (end === records && files.batches.length > 0);
     say(`${end} of ${records} records`);
   }

@@ -5,7 +5,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { Figures, percentile, type Row } from './rows.js';
@@ -128,7 +128,7 @@ class WanBench {
     await sites.untilSafe('far');
     const proxied = await this.upload(sites.proxied);
     this.compare('upload', { proxied: proxied.rate, direct: direct.rate }, 'MB/s');
-    const download = (user: Visitor) =>
+    const download = (user: SimulatedUser) =>
       this.rateOf(async () => {
         if ((await user.download(direct.id)).sha256 !== sha256) throw new Error('the download differs from the upload');
       });
@@ -202,7 +202,7 @@ class WanBench {
     for (const [index, content] of contents.entries()) await writeFile(join(this.sent, `${index}`), content);
   }
 
-  private async upload(user: Visitor): Promise<{ id: string; rate: number }> {
+  private async upload(user: SimulatedUser): Promise<{ id: string; rate: number }> {
     const history = await this.newHistory();
     let id = '';
     const rate = await this.rateOf(async () => {

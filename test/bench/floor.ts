@@ -8,7 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { quoted } from '../../node/jobs/runners/enclosed.js';
+import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { openStore, type Store } from '../../protocol/runtime/store/store.js';
 import type { FloorRun } from './floor-handler.js';
@@ -44,7 +44,7 @@ export async function measureFloor({ samples, gapMs }: { samples: number; gapMs:
     await sleep(systemClock, gapMs);
     const [from, submittedAt] = [systemClock.monotonic(), machineMs()];
     const commit = await bareCommit(store, job);
-    handler.send({ folder: join(folder, job), script: `echo ${job} >${quoted(pipe)}` } satisfies FloorRun);
+    handler.send({ folder: join(folder, job), script: `echo ${job} >${quoteForShell(pipe)}` } satisfies FloorRun);
     const [pickedAt] = await once(handler, 'message', { signal: AbortSignal.timeout(WAIT_MS) });
     await bareCommit(store, `${job}/end`);
     return { commit, picked: pickedAt - submittedAt, spoke: (await spoke.of(job)) - from };

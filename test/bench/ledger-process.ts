@@ -4,9 +4,9 @@
  */
 import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
-import { type Holder, type Holders, servingDomains } from '../../node/network/replication/holders.js';
+import { createServingDomainLookup, type Holder, type HolderList } from '../../node/network/replication/holders.js';
 import { Ledger } from '../../node/network/replication/ledger.js';
-import { nextTurn, systemClock } from '../../protocol/runtime/clock.js';
+import { systemClock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
@@ -55,7 +55,7 @@ async function measure(): Promise<LedgerFigures> {
     connected: true,
   }));
   let tell = () => {};
-  const holders: Holders = {
+  const holders: HolderList = {
     list: () => all,
     onChange: (listener) => {
       tell = listener;
@@ -78,7 +78,7 @@ async function measure(): Promise<LedgerFigures> {
   await replicator.start();
   await settle();
   const report = await cpuOf(REPORTS, async () => {
-    const { safe } = ledger.count(2, servingDomains(holders));
+    const { safe } = ledger.count(2, createServingDomainLookup(holders));
     if (safe.blobs !== Number(count)) throw new Error(`${safe.blobs} of ${count} blobs are safe`);
   });
   const connect = await cpuOf(CONNECTS, async (turn) => {
@@ -101,7 +101,7 @@ async function cpuOf(times: number, work: (turn: number) => Promise<void>): Prom
 
 /** The replicator has looked at what there is to look at. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 20; turn++) await nextTurn();
+  for (let turn = 0; turn < 20; turn++) await yieldToEventLoop();
 }
 
 function heap(): number {

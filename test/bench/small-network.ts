@@ -4,8 +4,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
-import { endAllPrograms } from '../../bin/demo/processes.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { killAllPrograms } from '../../bin/demo/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { until } from './transfer/programs.js';
 
 export const MiB = 2 ** 20;
@@ -14,7 +14,7 @@ export const STEP_MS = 600_000;
 const LOOK_MS = 250;
 
 export class SmallNetwork {
-  readonly user = new Visitor('', { timeoutMs: STEP_MS });
+  readonly user = new SimulatedUser('', { timeoutMs: STEP_MS });
   history = '';
   readonly network: DemoNetwork;
 
@@ -36,7 +36,7 @@ export class SmallNetwork {
   ): Promise<T> {
     signal.throwIfAborted();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-network-'));
-    const interrupt = () => void endAllPrograms();
+    const interrupt = () => void killAllPrograms();
     signal.addEventListener('abort', interrupt);
     try {
       const small = new SmallNetwork(folder, signal);
@@ -50,7 +50,7 @@ export class SmallNetwork {
       throw signal.aborted ? signal.reason : error;
     } finally {
       signal.removeEventListener('abort', interrupt);
-      await endAllPrograms();
+      await killAllPrograms();
       await rm(folder, { recursive: true, force: true });
     }
   }

@@ -14,7 +14,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { callControl } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import {
   compareVerdicts,
   countByModule,
@@ -86,7 +86,7 @@ async function main(flags: Flags): Promise<number> {
     }
     return judge(flags, known, verdicts, vacuous);
   } finally {
-    await endAllPrograms();
+    await killAllPrograms();
     scratch.remove();
   }
 }

@@ -5,11 +5,11 @@ import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
-import type { Finding } from '../../bin/doctor/findings.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import type { DoctorFinding } from '../../bin/doctor/findings.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-administer-');
@@ -18,16 +18,16 @@ const network = new DemoNetwork({
   nodeArguments: ['--set', CHEAP_PASSWORDS],
 });
 const data = network.folderOf('uppsala');
-const command = (...args: string[]) => runToEnd('galaxy-node', [...args, '--data', data]);
+const command = (...args: string[]) => runProgramToExit('galaxy-node', [...args, '--data', data]);
 const json = async (...args: string[]) => JSON.parse((await command(...args, '--json')).stdout);
-const byCheck = (findings: Finding[]) => Object.fromEntries(findings.map((finding) => [finding.check, finding]));
+const byCheck = (findings: DoctorFinding[]) => Object.fromEntries(findings.map((finding) => [finding.check, finding]));
 let selfSigned: Server;
 const listen = '127.0.31.1:18431';
 const url = `http://${listen}`;
 
 function start() {
   const { port } = selfSigned.address() as AddressInfo;
-  return network.startNode('uppsala', PLACES.uppsala, [
+  return network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala, [
     '--listen',
     listen,
     '--public-url',
@@ -49,7 +49,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   selfSigned.close();
   scratch.remove();
 });
@@ -69,14 +69,14 @@ describe('messages', () => {
   it('do not blame the directory for a wrong address, and let a short name in', async () => {
     for (const login of ['', 'x', 'y'.repeat(300)]) {
       await expect(callControl(data, 'user-link', { login })).rejects.toMatchObject({ code: 'command/no-user' });
-      await expect(new Visitor(url).signIn(login || 'ada', login)).rejects.toThrow(/invalid password|400/);
+      await expect(new SimulatedUser(url).signIn(login || 'ada', login)).rejects.toThrow(/invalid password|400/);
     }
     await newVisitor(url, 'al');
-    await new Visitor(url).signIn('al', passwordOf('al'));
+    await new SimulatedUser(url).signIn('al', passwordOf('al'));
   });
 
   it("name the other program for the other program's folder", async () => {
-    const asked = await runToEnd('galaxy-node', ['status', '--data', network.folderOf('coordinator')]);
+    const asked = await runProgramToExit('galaxy-node', ['status', '--data', network.folderOf('coordinator')]);
     expect(asked).toMatchObject({ code: 1, stderr: expect.stringContaining('Use `galaxy-coordinator` for it') });
   });
 
@@ -84,7 +84,7 @@ describe('messages', () => {
     // Root reads everything, unless it gives that right up.
     const launcher = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : [];
     chmodSync(data, 0);
-    const asked = await runToEnd('galaxy-node', ['status', '--data', data], { launcher }).finally(() =>
+    const asked = await runProgramToExit('galaxy-node', ['status', '--data', data], { launcher }).finally(() =>
       chmodSync(data, 0o700),
     );
     expect(asked).toMatchObject({ code: 1, stderr: expect.stringContaining('You may not read') });
@@ -108,7 +108,7 @@ describe('users', () => {
 
     expect(await json('user', 'disable', ada)).toMatchObject({ state: 'disabled', bytes: 5000 });
     await expect(visitor.contents(history)).rejects.toThrow();
-    await expect(new Visitor(url).signIn(ada, passwordOf('ada'))).rejects.toThrow();
+    await expect(new SimulatedUser(url).signIn(ada, passwordOf('ada'))).rejects.toThrow();
     await command('user', 'enable', ada);
     await visitor.signIn(ada, passwordOf('ada'));
     expect(await visitor.contents(history)).toHaveLength(1);
@@ -124,7 +124,7 @@ describe('users', () => {
 
 describe("the operator's page", () => {
   it("gets a report of the member's jobs from the real usage tables, in the form that it draws", async () => {
-    const link = await runToEnd('galaxy-coordinator', ['dashboard', '--data', network.folderOf('coordinator')]);
+    const link = await runProgramToExit('galaxy-coordinator', ['dashboard', '--data', network.folderOf('coordinator')]);
     const api = `${network.networkUrl}/operator/api`;
     const signedIn = await fetch(`${api}/session`, {
       method: 'POST',
@@ -152,7 +152,7 @@ describe('doctor', () => {
       certificate: { level: 'warning', found: expect.stringMatching(/cannot use https.*self.signed/) },
       'public URL': { level: 'warning', mend: expect.stringContaining('certificate') },
     });
-    const other = await runToEnd('galaxy-coordinator', ['doctor', '--data', network.folderOf('coordinator')]);
+    const other = await runProgramToExit('galaxy-coordinator', ['doctor', '--data', network.folderOf('coordinator')]);
     expect(other).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/warning +public URLs +1 failed.*\n +→ Use a/),

@@ -1,13 +1,13 @@
 /** An institution's rules for accounts in a network: in Galaxy's client, and for users who come through another node. */
 import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { activationLink } from '../support/activation-link.js';
 import { TestBrowser } from '../support/chromium.js';
 import { CLIENT, openIdProvider } from '../support/openid-provider.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { openSmtpServer } from '../support/smtp-server.js';
 import { eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
@@ -22,13 +22,13 @@ const set = (id: NodeId, name: string, value: unknown) =>
   callControl(network.node(id).folder, 'option', { name, value });
 
 /** Goes through the network's address, and returns who is signed in afterwards. */
-async function nameOf(user: Visitor): Promise<string | undefined> {
+async function nameOf(user: SimulatedUser): Promise<string | undefined> {
   await user.open(`${network.networkUrl}/network/go?to=/`);
   return (await user.api<{ username: string } | null>('/api/whoami'))?.username;
 }
 
-async function signIn(id: NodeId, name: string): Promise<Visitor> {
-  const user = new Visitor(urlOf(id));
+async function signIn(id: NodeId, name: string): Promise<SimulatedUser> {
+  const user = new SimulatedUser(urlOf(id));
   await user.signIn(name, passwordOf(name));
   return user;
 }
@@ -36,7 +36,7 @@ async function signIn(id: NodeId, name: string): Promise<Visitor> {
 beforeAll(async () => {
   await network.startCoordinator();
   for (const id of NODES) {
-    await network.startNode(id, PLACES[id], []);
+    await network.startNode(id, DEMO_INSTITUTIONS[id], []);
     await network.join(id);
   }
   await eventually(
@@ -48,7 +48,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

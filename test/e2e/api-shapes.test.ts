@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Difference, differences, type RecordedAnswer } from '../support/answer-shapes.js';
 import { type ApiWorld, fill, openApiWorld, type Person } from '../support/api-world.js';
 import { type Endpoint, galaxyEndpoints } from '../support/galaxy-endpoints.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { passwordOf } from '../support/stand-alone.js';
 
 /**
@@ -164,7 +164,7 @@ beforeAll(async () => {
   ada.things.set('dynamic_tools', added.id);
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto';
 import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { BackupStatus } from '../../protocol/ops/backup/record.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-drill-');
@@ -16,7 +16,7 @@ const at = (name: string) => join(scratch.path, name);
 const LARGE_BYTES = 4_000_000;
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -38,7 +38,7 @@ class User {
 
   private constructor(
     readonly name: string,
-    private visitor: Visitor,
+    private visitor: SimulatedUser,
     private readonly history: string,
   ) {
     this.password = passwordOf(name);
@@ -94,7 +94,7 @@ class User {
   }
 
   async signIn(url: string): Promise<void> {
-    this.visitor = new Visitor(url);
+    this.visitor = new SimulatedUser(url);
     await this.visitor.open('/');
     await this.visitor.signIn(`${this.name}@example.org`, this.password);
     expect((await this.visitor.whoAmI()).username).toBe(this.name);
@@ -142,14 +142,14 @@ interface Summary {
 type Program = 'galaxy-node' | 'galaxy-coordinator';
 
 async function backUp(program: Program, data: string): Promise<Summary> {
-  const made = await commandJson(program, ['backup', `${data}.backups`, '--keep', '2', '--data', data]);
+  const made = await runJsonCommand(program, ['backup', `${data}.backups`, '--keep', '2', '--data', data]);
   expect(made).toMatchObject({ isGood: true, lacking: [], snapshot: { wasRunning: true } });
   return made.snapshot as Summary;
 }
 
 async function loseAndRestore(program: Program, data: string): Promise<void> {
   rmSync(data, { recursive: true, maxRetries: 5 });
-  const { code, stdout, stderr } = await runToEnd(program, ['restore', `${data}.backups`, '--data', data]);
+  const { code, stdout, stderr } = await runProgramToExit(program, ['restore', `${data}.backups`, '--data', data]);
   expect(code, stderr).toBe(0);
   expect(stdout.split('\n').at(-1)).toMatch(/^Next: .* start --data /);
   expect(stderr).toMatch(/^users' files: /m);
@@ -198,7 +198,10 @@ describe('a node that stands alone', () => {
     const given = [...users, admin].flatMap((user) => user.promised.map(({ id }) => id));
 
     await node.program.killGroup();
-    expect(await commandJson('galaxy-node', ['backup', 'verify', target])).toMatchObject({ whole: [1, 2], damage: [] });
+    expect(await runJsonCommand('galaxy-node', ['backup', 'verify', target])).toMatchObject({
+      whole: [1, 2],
+      damage: [],
+    });
     await loseAndRestore('galaxy-node', folder);
     const restored = await start();
     for (const user of [...users, admin]) {
@@ -230,7 +233,7 @@ describe('a network', () => {
     });
 
   it('loses a node and its coordinator together, and gets back also what was safe at the other node', async () => {
-    await Promise.all([network.startCoordinator(), ...IDS.map((id) => network.startNode(id, PLACES[id]))]);
+    await Promise.all([network.startCoordinator(), ...IDS.map((id) => network.startNode(id, DEMO_INSTITUTIONS[id]))]);
     await Promise.all(IDS.map((id) => network.join(id)));
     const users = await Promise.all(IDS.map((id) => User.at(network.node(id).ready.url, id)));
     await users[0]?.work(LARGE_BYTES);
@@ -259,7 +262,7 @@ describe('a network', () => {
     expect(status.notice).toMatch(
       /restored from a backup, as its data folder could show.* 1 open invitation was withdrawn/,
     );
-    await network.startNode('uppsala', PLACES.uppsala);
+    await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
     await eventually('both serve', async () => (await statusOf<CoordinatorStatus>(coordinator)).serving === 2);
 
     await Promise.all(

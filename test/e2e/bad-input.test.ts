@@ -3,9 +3,9 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writ
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { folderHash } from '../support/folder-hash.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { newVisitor, passwordOf, startArguments, startStandAlone } from '../support/stand-alone.js';
 
 const ADDRESS = '127.0.3.3';
@@ -26,12 +26,12 @@ beforeAll(async () => {
   await program.stop();
 });
 
-afterEach(() => endAllPrograms());
+afterEach(() => killAllPrograms());
 afterAll(() => scratch.remove());
 
 const node = (args: string[], environment: Record<string, string> = {}) =>
-  runToEnd('galaxy-node', args, { environment, cwd: scratch.path });
-const coordinator = (args: string[]) => runToEnd('galaxy-coordinator', args, { cwd: scratch.path });
+  runProgramToExit('galaxy-node', args, { environment, cwd: scratch.path });
+const coordinator = (args: string[]) => runProgramToExit('galaxy-coordinator', args, { cwd: scratch.path });
 type Ended = Awaited<ReturnType<typeof node>>;
 
 function copyOfGood(): string {
@@ -64,7 +64,7 @@ function plainStart(folder: string): string[] {
 
 async function expectGoodStart(folder: string): Promise<void> {
   const { url } = await startStandAlone({ folder, listen: ADDRESS });
-  const visitor = new Visitor(url);
+  const visitor = new SimulatedUser(url);
   await visitor.signIn('ada', passwordOf('ada'));
   expect((await visitor.dataset(dataset)).state).toBe('ok');
 }
@@ -168,7 +168,7 @@ describe('a start', () => {
     // Not by the lock file alone, which a careless hand may remove.
     rmSync(join(folder, 'process.lock'));
     expectRefusal(await node(plainStart(folder)), /is open in another process/);
-    expect((await new Visitor(url).signIn('ada', passwordOf('ada'))).status).toBe(200);
+    expect((await new SimulatedUser(url).signIn('ada', passwordOf('ada'))).status).toBe(200);
   });
 
   it('with the key of another node, without a key, or with one that others can read', async () => {
@@ -261,7 +261,10 @@ describe('a damaged store', () => {
     flip(store(folder, LOG));
     const before = folderHash(folder);
     const args = ['user', 'passwd', 'ada', '--password-stdin', '--data', folder];
-    expectRefusal(await runToEnd('galaxy-node', args, { input: 'a new password\n' }), /the file \d+\.log has changed/);
+    expectRefusal(
+      await runProgramToExit('galaxy-node', args, { input: 'a new password\n' }),
+      /the file \d+\.log has changed/,
+    );
     expect(folderHash(folder)).toEqual(before);
   });
 
@@ -322,7 +325,7 @@ describe('over HTTP', () => {
       headers: { ...typed, 'tus-resumable': '1.0.0', 'upload-length': String(bytes) },
     });
     const text = (body: string) => ({ method: 'POST', headers: typed, body: Buffer.from(body) });
-    const cases: [string, string, Parameters<Visitor['fetch']>[1], number, number][] = [
+    const cases: [string, string, Parameters<SimulatedUser['fetch']>[1], number, number][] = [
       ['JSON that breaks off', '/api/histories', text('{"name": "x"'), 400, 400008],
       ['a body that is no object', '/api/histories', text('[1, 2]'), 400, 400008],
       ['a wrong type', '/api/histories', post({ name: 7 }), 400, 400008],

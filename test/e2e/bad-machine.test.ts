@@ -5,20 +5,20 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { CommandFailed, commandJson, DemoNetwork } from '../../bin/demo/network.js';
+import { CommandFailed, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { joinCall } from '../../protocol/calls/join.js';
-import { systemClock as clock, deadline } from '../../protocol/runtime/clock.js';
+import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
-import { openGate } from '../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { parseInvitation } from '../../protocol/trust/invitation.js';
 import { FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
-import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import { eventually, newVisitor, startArguments, startStandAlone } from '../support/stand-alone.js';
 import { fetchUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
@@ -28,7 +28,7 @@ const MiB = 2 ** 20;
 const scratch = scratchFolder();
 const mounted = new Set<string>();
 
-afterEach(() => endAllPrograms());
+afterEach(() => killAllPrograms());
 afterAll(() => {
   for (const folder of mounted) spawnSync('umount', [folder]);
   scratch.remove();
@@ -143,16 +143,16 @@ describe('a message over its limit', () => {
     const ready = await network.startCoordinator();
     const { coordinator } = parseInvitation(await network.invite('Anybody', undefined));
     const host = await createLibp2pHost(
-      { key: await NodeKey.generate(), gate: openGate, log, clock },
+      { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
       { listen: ['/ip4/127.0.1.23/tcp/0'], announce: [], gossip: false, dht: false },
     );
     await host.start();
     try {
-      await host.connect(coordinator, ready.lobby as string[], deadline(PROCESS_HANG_MS));
-      const stream = await host.openStream(coordinator, PROTOCOLS.join, deadline(PROCESS_HANG_MS));
+      await host.connect(coordinator, ready.lobby as string[], createTimeoutSignal(PROCESS_HANG_MS));
+      const stream = await host.openStream(coordinator, PROTOCOLS.join, createTimeoutSignal(PROCESS_HANG_MS));
       const reader = new FrameReader(stream);
-      await writeFrame(stream, new Uint8Array(LIMITS.join.messageBytesMax + 1)).catch(() => {});
-      const said = Buffer.from((await reader.readFrame(LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
+      await writeFrame(stream, new Uint8Array(PROTOCOL_LIMITS.join.messageBytesMax + 1)).catch(() => {});
+      const said = Buffer.from((await reader.readFrame(PROTOCOL_LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
       expect(said).toContain('"wire/too-large"');
       stream.abort(new Error('seen'));
       const request = {
@@ -162,7 +162,9 @@ describe('a message over its limit', () => {
         addresses: [],
         publicUrl: null,
       };
-      await expect(call(host, coordinator, joinCall, request, deadline(PROCESS_HANG_MS))).rejects.toMatchObject({
+      await expect(
+        callPeer(host, coordinator, joinCall, request, createTimeoutSignal(PROCESS_HANG_MS)),
+      ).rejects.toMatchObject({
         code: 'join/unknown-invitation',
       });
     } finally {
@@ -191,7 +193,7 @@ describe('a clock that is off by more than 60 s', () => {
       return program;
     };
     const line = await network.invite('Late Institute', undefined);
-    const present = () => commandJson('galaxy-node', ['join', line, '--data', folder]);
+    const present = () => runJsonCommand('galaxy-node', ['join', line, '--data', folder]);
     const state = async () =>
       ((await callControl(folder, 'status', {})) as { network: { registered: boolean; problem: string } | null })
         .network;

@@ -2,21 +2,21 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually } from '../../bin/demo/waits.js';
 import type { BundleListing } from '../../node/network/bundles/bundles.js';
 import { addDataTableRow } from '../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../node/toolbox/data-tables/data-tables.js';
-import { callControl, type Progress } from '../../protocol/runtime/control.js';
+import { type ControlProgressCallback, callControl } from '../../protocol/runtime/control.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { ToolShed, wrapperOf } from '../support/tool-shed.js';
 
-type Id = keyof typeof PLACES;
+type Id = keyof typeof DEMO_INSTITUTIONS;
 
 const MiB = 2 ** 20;
-const UPPSALA = PLACES.uppsala.name;
+const UPPSALA = DEMO_INSTITUTIONS.uppsala.name;
 const INDEX = Buffer.alloc(24 * MiB, 'GATTACA');
 const MAPPER = `<tool id="mapper" name="Mapper" version="1.0" profile="22.05">
   <macros><import>../macros.xml</import></macros>
@@ -32,7 +32,7 @@ const scratch = scratchFolder('bundles-');
 const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0 });
 const at = (...parts: string[]) => join(scratch.path, ...parts);
 let shed: ToolShed;
-let user: Visitor;
+let user: SimulatedUser;
 
 function write(path: string, content: string | Buffer, mode = 0o644): string {
   fs.mkdirSync(dirname(at(path)), { recursive: true });
@@ -40,13 +40,13 @@ function write(path: string, content: string | Buffer, mode = 0o644): string {
   return at(path);
 }
 
-const bundle = (id: Id, verb: string, args = {}, onProgress?: Progress) =>
+const bundle = (id: Id, verb: string, args = {}, onProgress?: ControlProgressCallback) =>
   callControl(at(id), `bundle-${verb}`, args, onProgress) as Promise<BundleListing>;
 const publish = async (id: Id, ...names: string[]) => (await bundle(id, 'publish', { names })).bundles;
 const install = async (id: Id, name: string, more = {}) =>
   (await bundle(id, 'install', { names: [name], ...more })).bundles[0];
 const listed = async (id: Id, name: string) => (await bundle(id, 'list')).bundles.find((one) => one.name === name);
-const command = (id: Id, ...words: string[]) => runToEnd('galaxy-node', [...words, '--data', at(id)]);
+const command = (id: Id, ...words: string[]) => runProgramToExit('galaxy-node', [...words, '--data', at(id)]);
 const until = (what: string, look: () => Promise<boolean>) => eventually(what, PROCESS_HANG_MS, look);
 
 function addGenome(id: Id, value: string, content: string | Buffer) {
@@ -77,22 +77,23 @@ const connected = (id: Id) =>
   until(`${id} sees its peers`, async () => {
     const { peers } = await network.node(id).status();
     return (
-      Object.values(PLACES).filter(({ name }) => peers.some((one) => one.name === name && one.connected)).length === 2
+      Object.values(DEMO_INSTITUTIONS).filter(({ name }) => peers.some((one) => one.name === name && one.connected))
+        .length === 2
     );
   });
 
 beforeAll(async () => {
   shed = await ToolShed.start();
-  const ids = Object.keys(PLACES) as Id[];
-  await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, PLACES[id]))]);
+  const ids = Object.keys(DEMO_INSTITUTIONS) as Id[];
+  await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, DEMO_INSTITUTIONS[id]))]);
   await expect(bundle('uppsala', 'list')).rejects.toMatchObject({ code: 'bundle/alone' });
   await Promise.all(ids.map((id) => network.join(id)));
   await Promise.all(ids.map(connected));
-  user = new Visitor(network.node('freiburg').ready.url);
+  user = new SimulatedUser(network.node('freiburg').ready.url);
   await user.signUp('ben@example.org', 'ben', 'a long password');
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   await shed.stop();
   scratch.remove();
 });
@@ -172,7 +173,7 @@ it('installs nothing of a changed file, and resumes after a crash while the coor
   await network.coordinator?.stop();
   process.kill(network.node('melbourne').ready.pid, 'SIGKILL');
   await network.node('melbourne').program.exited;
-  await network.startNode('melbourne', PLACES.melbourne);
+  await network.startNode('melbourne', DEMO_INSTITUTIONS.melbourne);
   await connected('melbourne');
   const progress: unknown[] = [];
   await bundle('melbourne', 'install', { names: [name] }, ({ doneBytes }) => progress.push(doneBytes));
@@ -239,7 +240,7 @@ it('a subscriber that was stopped takes what was published meanwhile', async () 
   await network.node('freiburg').program.exited;
   await addGenome('uppsala', 'missed', '>missed\n');
   await publish('uppsala', 'data:all_fasta/missed');
-  await network.startNode('freiburg', PLACES.freiburg);
+  await network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg);
   await until('it is installed', async () => pathOf('freiburg', 'all_fasta', 'missed') !== '');
 });
 
@@ -264,10 +265,17 @@ it('a bundle stays installable after its publisher has drained, and not after it
   const installed = await install('melbourne', 'tool:mapper', { allowCode: true, from: UPPSALA });
   expect(installed).toMatchObject({ state: 'installed', notes: [`Signed by ${UPPSALA}.`] });
   const name = 'data:lab_indexes/g1';
-  await commandJson('galaxy-coordinator', ['revoke', UPPSALA, '--reason', 'stolen key', '--data', at('coordinator')]);
+  await runJsonCommand('galaxy-coordinator', [
+    'revoke',
+    UPPSALA,
+    '--reason',
+    'stolen key',
+    '--data',
+    at('coordinator'),
+  ]);
   await until('the bundle is no longer listed', async () => (await listed('melbourne', name)) === undefined);
   await publish('freiburg', name);
-  expect(await install('melbourne', name)).toMatchObject({ notes: [`Signed by ${PLACES.freiburg.name}.`] });
+  expect(await install('melbourne', name)).toMatchObject({ notes: [`Signed by ${DEMO_INSTITUTIONS.freiburg.name}.`] });
   await bundle('freiburg', 'unsubscribe', { institution: UPPSALA });
   expect((await bundle('freiburg', 'list')).subscriptions).toEqual([]);
   expect(await output('mapper', { ref: 'g1' })).toBe('one\ntwo\n');

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
@@ -41,13 +41,13 @@ beforeAll(async () => {
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   await newVisitor(url, 'ada');
   const admin = ['user', 'create', '--email', 'ada@example.org', '--admin', '--password-stdin', '--data', folder];
-  expect((await runToEnd('galaxy-node', admin, { input: `${passwordOf('ada')}\n` })).code).toBe(0);
+  expect((await runProgramToExit('galaxy-node', admin, { input: `${passwordOf('ada')}\n` })).code).toBe(0);
   browser = await TestBrowser.open('client-pages');
   await browser.signIn(url, 'ada', passwordOf('ada'));
 });
 afterAll(async () => {
   await browser?.close();
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { runToEnd, scratchFolder } from '../support/processes.js';
+import { runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 
 const scratch = scratchFolder();
@@ -40,7 +40,7 @@ beforeAll(async () => {
   // In place of the program stands one that notes its arguments.
   writeFileSync(join(scratch.path, 'bin/galaxy-node'), '#!/bin/sh\necho "$*" >> "$HOME/called"\n', { mode: 0o755 });
   for (const [shell, file] of Object.entries({ bash: 'bash', zsh: 'functions/_galaxy-node', fish: 'fish' })) {
-    writeFileSync(join(scratch.path, file), (await runToEnd('galaxy-node', ['completion', shell])).stdout);
+    writeFileSync(join(scratch.path, file), (await runProgramToExit('galaxy-node', ['completion', shell])).stdout);
   }
 });
 afterAll(scratch.remove);
@@ -88,7 +88,7 @@ itWith('groff')('the manual pages have commands, flags, examples and options, an
     ],
     ['galaxy-coordinator', 'galaxy-coordinator receipt verify', 'networkName', '/var/lib/galaxy-coordinator'],
   ] as const) {
-    const { stdout: input } = await runToEnd(program, ['manual']);
+    const { stdout: input } = await runProgramToExit(program, ['manual']);
     const set = spawnSync('groff', ['-man', '-Tutf8', '-ww', '-P-cbou', '-rLL=200n'], { ...options, input });
     expect(set.stderr).toBe('');
     for (const text of wanted) expect(set.stdout).toContain(text);

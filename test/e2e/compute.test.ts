@@ -3,15 +3,15 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
 
 const scratch = scratchFolder();
 const at = (name: string) => join(scratch.path, name);
 const folder = at('data');
 let hasSmallDisk = false;
-let visitor: Visitor;
+let visitor: SimulatedUser;
 let history: string;
 
 const until = (name: string) => `for n in \\$(seq 1200); do test -e ${at(name)} &amp;&amp; break; sleep 0.05; done`;
@@ -39,7 +39,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   if (hasSmallDisk) spawnSync('umount', ['--lazy', folder]);
   scratch.remove();
 });
@@ -60,7 +60,7 @@ it('a job goes by its rules, shows what it writes while it runs, and the next on
     state: 'queued',
     waiting: { position: 1, expected_start_seconds: null, reason: expect.stringContaining('first in the queue') },
   });
-  const explained = await runToEnd('galaxy-node', ['job', 'explain', second.job, '--data', folder]);
+  const explained = await runProgramToExit('galaxy-node', ['job', 'explain', second.job, '--data', folder]);
   expect(explained.stdout).toMatch(
     /queued \(first in the queue[\s\S]*tpv\.yml[\s\S]*Environment here, runner local: 2 cores, 512 MB\./,
   );
@@ -71,10 +71,10 @@ it('a job goes by its rules, shows what it writes while it runs, and the next on
   expect(await visitor.api(`/api/jobs/${first.job}/metrics`)).toContainEqual(
     expect.objectContaining({ title: 'Environment', value: 'here' }),
   );
-  expect((await runToEnd('galaxy-node', ['status', '--data', folder])).stdout).toMatch(
+  expect((await runProgramToExit('galaxy-node', ['status', '--data', folder])).stdout).toMatch(
     /Jobs are bounded by: (cgroup v[12]|prlimit)/,
   );
-  expect(await runToEnd('galaxy-node', ['job', 'explain', 'f'.repeat(16), '--data', folder])).toMatchObject({
+  expect(await runProgramToExit('galaxy-node', ['job', 'explain', 'f'.repeat(16), '--data', folder])).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('There is no job'),
   });

@@ -2,11 +2,11 @@
 import { copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-lost-');
@@ -21,7 +21,7 @@ const IDS = ['uppsala', 'freiburg', 'melbourne'] as const;
 
 interface User {
   name: string;
-  visitor: Visitor;
+  visitor: SimulatedUser;
   account: string;
   history: string;
   dataset: string;
@@ -31,7 +31,7 @@ interface User {
 const users: User[] = [];
 
 async function newUser(name: string, url: string): Promise<User> {
-  const visitor = new Visitor(url);
+  const visitor = new SimulatedUser(url);
   await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
   const { id: account } = await visitor.whoAmI();
   const { id: history } = await visitor.currentHistory();
@@ -45,7 +45,7 @@ async function newUser(name: string, url: string): Promise<User> {
 beforeAll(async () => {
   await network.startCoordinator();
   for (const id of IDS) {
-    await network.startNode(id, PLACES[id]);
+    await network.startNode(id, DEMO_INSTITUTIONS[id]);
     await network.join(id);
   }
   for (const [index, id] of IDS.entries()) users.push(await newUser(`user${index}`, network.node(id).ready.url));
@@ -58,7 +58,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -98,7 +98,7 @@ describe('a coordinator of which only the key is left, in a network that lost a 
     await network.node('melbourne').program.killGroup();
     await network.coordinator?.killGroup();
     rmSync(folder(), { recursive: true });
-    await commandJson('galaxy-coordinator', ['init', '--key', key, '--network', 'demo', '--data', folder()]);
+    await runJsonCommand('galaxy-coordinator', ['init', '--key', key, '--network', 'demo', '--data', folder()]);
     await network.startCoordinator();
     await eventually('the other two serve', async () => (await status()).serving === 2);
   });
@@ -106,7 +106,7 @@ describe('a coordinator of which only the key is left, in a network that lost a 
   it('gets everybody and everything back from the other nodes', async () => {
     await eventually('the repository is whole', isWhole);
     for (const { name, key, account, dataset, sha256 } of users) {
-      const visitor = new Visitor(network.networkUrl);
+      const visitor = new SimulatedUser(network.networkUrl);
       // The account of the dead node gets a home when she asks for one.
       await eventually(`${name} is served`, async () => {
         const answer = await fetch(`${network.networkUrl}/api/users/current?key=${key}`);

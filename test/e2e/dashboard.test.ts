@@ -9,12 +9,12 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
-import { commandJson, DemoNetwork, PLACES, STOCKHOLM } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand, STOCKHOLM_CLIENT_NETWORK } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { Reports } from '../../protocol/ops/usage/report.js';
 import { TestBrowser } from '../support/chromium.js';
 import { faultsOfView, goTo } from '../support/operator-page.js';
-import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import { itWith, programPath } from '../support/programs.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
@@ -54,9 +54,9 @@ describe('the operator of a real network', () => {
     ),
   });
   const command = (...more: string[]) =>
-    commandJson('galaxy-coordinator', [...more, '--data', network.folderOf('coordinator')]);
+    runJsonCommand('galaxy-coordinator', [...more, '--data', network.folderOf('coordinator')]);
   const grades = () => page.locator('.grades .mark').allInnerTexts();
-  const { uppsala, freiburg, melbourne } = PLACES;
+  const { uppsala, freiburg, melbourne } = DEMO_INSTITUTIONS;
   let link = '';
 
   async function beginGame(name: string, fault: 'Cut it off' | 'Kill it'): Promise<void> {
@@ -78,12 +78,12 @@ describe('the operator of a real network', () => {
     ]);
     await Promise.all([...network.nodes.keys()].map((id) => network.join(id)));
     await eventually('all serve', async () => (await network.peers()).every(({ state }) => state === 'serving'));
-    const ada = new Visitor(network.networkUrl, { from: STOCKHOLM.address });
+    const ada = new SimulatedUser(network.networkUrl, { from: STOCKHOLM_CLIENT_NETWORK.address });
     await ada.signUp('ada@example.org', 'ada', 'difference engine');
     await ada.waitForDataset((await ada.paste((await ada.currentHistory()).id, 'a line\n')).id);
   });
   afterAll(async () => {
-    await endAllPrograms();
+    await killAllPrograms();
     scratch.remove();
   });
 
@@ -127,9 +127,9 @@ describe('the operator of a real network', () => {
     await page.getByLabel('IP address').fill('-33.9,151.2');
     await press('Explain');
     await shows(`The visitor goes to ${melbourne.name}`);
-    await page.getByLabel('IP address').fill(STOCKHOLM.address);
+    await page.getByLabel('IP address').fill(STOCKHOLM_CLIENT_NETWORK.address);
     await press('Explain');
-    await shows(`the table has ${STOCKHOLM.network}`);
+    await shows(`the table has ${STOCKHOLM_CLIENT_NETWORK.network}`);
     expect(await faultsOfView(browser, 'routing')).toEqual([]);
   });
 

@@ -1,9 +1,9 @@
 /** The coordinator dies, and then her home: real processes, a script with a key, and a page of the genuine client. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
 
@@ -15,7 +15,7 @@ const network = new DemoNetwork({
 const withBrowser = itWith('chromium');
 const urlOf = (id: string) => network.node(id).ready.url;
 let browser: TestBrowser | undefined;
-let ada: Visitor;
+let ada: SimulatedUser;
 let history = '';
 let key = '';
 
@@ -40,9 +40,9 @@ async function signIn({ page }: TestBrowser): Promise<void> {
 
 beforeAll(async () => {
   await network.startCoordinator();
-  await Promise.all(Object.entries(PLACES).map(([id, place]) => network.startNode(id, place)));
+  await Promise.all(Object.entries(DEMO_INSTITUTIONS).map(([id, place]) => network.startNode(id, place)));
   for (const id of network.nodes.keys()) await network.join(id);
-  ada = new Visitor(urlOf('uppsala'));
+  ada = new SimulatedUser(urlOf('uppsala'));
   await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
   history = (await ada.currentHistory()).id;
   key = await ada.api<string>(`/api/users/${(await ada.whoAmI()).id}/api_key`, { method: 'POST' });
@@ -53,20 +53,20 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await browser?.close();
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
 it('any node passes keys, sign-ins and large bodies on to her home, which checks them', async () => {
   await untilOk(urlOf('freiburg'), 1);
-  expect((await askAt(urlOf('freiburg'))).node).toBe(PLACES.uppsala.name);
+  expect((await askAt(urlOf('freiburg'))).node).toBe(DEMO_INSTITUTIONS.uppsala.name);
   const wrong = await fetch(`${urlOf('freiburg')}/api/histories?key=${key.slice(0, 16)}${'0'.repeat(32)}`);
   expect(wrong.status).toBe(401);
   const authorization = `Basic ${btoa(`ada:${passwordOf('ada')}`)}`;
   const shown = await fetch(`${urlOf('freiburg')}/api/authenticate/baseauth`, { headers: { authorization } });
   expect(await shown.json()).toEqual({ api_key: key });
 
-  ada = new Visitor(urlOf('melbourne'));
+  ada = new SimulatedUser(urlOf('melbourne'));
   await expect(ada.signIn('ada', 'not her password')).rejects.toThrow(/password/i);
   await ada.signIn('ada', passwordOf('ada'));
   const { id } = await ada.paste(history, 'GATTACA\n'.repeat(250_000), { name: 'passed on' });
@@ -89,7 +89,7 @@ withBrowser('her home dies too: the open page shows the way to another node, whi
   await browser.screenshot('1-both-gone');
   await link.click();
   await signIn(browser);
-  await page.locator('#galaxy-follow', { hasText: `stands in for ${PLACES.uppsala.name}` }).waitFor();
+  await page.locator('#galaxy-follow', { hasText: `stands in for ${DEMO_INSTITUTIONS.uppsala.name}` }).waitFor();
   await browser.screenshot('2-at-a-stand-in');
   await page.close();
 });
@@ -100,13 +100,16 @@ it('one node stands in, whichever she asks, and runs a tool on her earlier data'
   await ada.runTool(history, 'cat1', { input1: { src: 'hda', id: first?.id } });
   await untilOk(urlOf('freiburg'), 3);
   expect(await askAt(urlOf('melbourne'))).toEqual(await askAt(urlOf('freiburg')));
-  ada = new Visitor(urlOf('melbourne'));
+  ada = new SimulatedUser(urlOf('melbourne'));
   await ada.signIn('ada', passwordOf('ada'));
 });
 
 it('her home returns, then the coordinator: everything is there, and she is still signed in', async () => {
-  await network.startNode('uppsala', PLACES.uppsala);
-  await eventually('her home serves her', async () => (await askAt(urlOf('melbourne'))).node === PLACES.uppsala.name);
+  await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
+  await eventually(
+    'her home serves her',
+    async () => (await askAt(urlOf('melbourne'))).node === DEMO_INSTITUTIONS.uppsala.name,
+  );
   const [first, , made] = await ada.contents(history);
   expect(await ada.download(made?.id ?? '')).toEqual(await ada.download(first?.id ?? ''));
   await network.startCoordinator();

@@ -4,9 +4,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
 
 const FILES = 8;
@@ -83,7 +83,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -132,10 +132,10 @@ describe('a drain in the middle of its data', () => {
     expect([safe, text[0]]).toEqual([true, 'Everything is handed over and verified.']);
     expect((await node.program.exited).code).toBe(0);
     const file = join(node.folder, 'receipt.txt');
-    const verified = await runToEnd('galaxy-coordinator', [...['receipt', 'verify', file]]);
+    const verified = await runProgramToExit('galaxy-coordinator', [...['receipt', 'verify', file]]);
     expect([verified.code, readFileSync(file, 'utf8').length > 100]).toEqual([0, true]);
 
-    const visitor = new Visitor(network.node('heir').ready.url);
+    const visitor = new SimulatedUser(network.node('heir').ready.url);
     await visitor.signIn('ada@example.org', passwordOf('ada'));
     for (const [id, sha256] of datasets) expect((await visitor.download(id)).sha256).toBe(sha256);
     const [row] = (await network.peers()).filter(({ name }) => name === LEAVER.name);

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { RoundRobin } from '../support/round-robin.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
@@ -52,10 +52,10 @@ const name = new RoundRobin();
 const run = promisify(execFile);
 const urlOf = (id: string) => network.node(id).ready.url;
 const operator = (...args: string[]) =>
-  commandJson('galaxy-coordinator', [...args, '--data', network.folderOf('coordinator')]);
+  runJsonCommand('galaxy-coordinator', [...args, '--data', network.folderOf('coordinator')]);
 const file = join(scratch.path, 'reads.txt');
 let browser: TestBrowser | undefined;
-let ada: Visitor;
+let ada: SimulatedUser;
 let history = '';
 let download = '';
 let key = '';
@@ -93,19 +93,20 @@ beforeAll(async () => {
   const { url } = await network.startCoordinator(['--set', `publicUrl=${name.url}`]);
   // Melbourne has no public URL, so its users' pages stay under the network's name.
   await Promise.all([
-    network.startNode('uppsala', PLACES.uppsala, ['--public-url', 'listen']),
-    network.startNode('freiburg', PLACES.freiburg, [
+    network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala, ['--public-url', 'listen']),
+    network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg, [
       '--public-url',
       'listen',
       '--set',
       `interactive.publicUrl=${TOOLS_URL}`,
     ]),
-    network.startNode('melbourne', PLACES.melbourne),
+    network.startNode('melbourne', DEMO_INSTITUTIONS.melbourne),
   ]);
   for (const id of network.nodes.keys()) await network.join(id);
-  for (const place of [PLACES.freiburg, PLACES.melbourne]) await operator('entrance', 'approve', place.name);
+  for (const place of [DEMO_INSTITUTIONS.freiburg, DEMO_INSTITUTIONS.melbourne])
+    await operator('entrance', 'approve', place.name);
   name.machines = [url, urlOf('freiburg'), urlOf('melbourne')];
-  ada = new Visitor(urlOf('uppsala'));
+  ada = new SimulatedUser(urlOf('uppsala'));
   await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
   history = (await ada.currentHistory()).id;
   key = await ada.api<string>(`/api/users/${(await ada.whoAmI()).id}/api_key`, { method: 'POST' });
@@ -116,7 +117,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await browser?.close();
   name.stop();
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -127,8 +128,8 @@ it('takes sign-ups, sign-ins, sharing links and anonymous requests at each machi
   let users = 0;
   const visit = async () => {
     const user = `user${users++}`;
-    await new Visitor(name.url).signUp(`${user}@example.org`, user, passwordOf(user));
-    const visitor = new Visitor(name.url);
+    await new SimulatedUser(name.url).signUp(`${user}@example.org`, user, passwordOf(user));
+    const visitor = new SimulatedUser(name.url);
     await visitor.signIn(user, passwordOf(user));
     expect(await visitor.whoAmI()).toMatchObject({ username: user });
     await visitor.open(`${name.url}/${shared.username_and_slug}`);
@@ -144,19 +145,19 @@ it('takes sign-ups, sign-ins, sharing links and anonymous requests at each machi
 itWith('python3')('lets BioBlend upload and download directly at the home', () => atEachMachine(transferWithBioBlend));
 
 itWith('python3')('lets BioBlend finish a direct upload whose account leaves a node that is no entrance', async () => {
-  const bea = new Visitor(urlOf('freiburg'));
+  const bea = new SimulatedUser(urlOf('freiburg'));
   await bea.signUp('bea@example.org', 'bea', passwordOf('bea'));
   const { id } = await bea.currentHistory();
   const herKey = await bea.api<string>(`/api/users/${(await bea.whoAmI()).id}/api_key`, { method: 'POST' });
   const statusAtUppsala = async () =>
     (await fetch(`${urlOf('uppsala')}/api/histories`, { headers: { 'x-api-key': herKey } })).status;
-  await operator('rehome', 'bea', '--to', PLACES.uppsala.name);
+  await operator('rehome', 'bea', '--to', DEMO_INSTITUTIONS.uppsala.name);
   await eventually('she has arrived', async () => (await statusAtUppsala()) === 200);
   const script = run('/usr/bin/python3', ['-c', BIOBLEND_WITH_PAUSE, name.url, herKey, id, file]);
   try {
     const location = await Promise.race([once(script.child.stdout as Readable, 'data'), script]);
     expect(String(location)).toContain(urlOf('uppsala'));
-    await operator('rehome', 'bea', '--to', PLACES.freiburg.name);
+    await operator('rehome', 'bea', '--to', DEMO_INSTITUTIONS.freiburg.name);
     await eventually('she has left', async () => (await statusAtUppsala()) === 410);
   } finally {
     script.child.stdin?.end();
@@ -216,29 +217,29 @@ itWith('chromium')(
     const { page } = browser;
     await signIn(browser);
     expect(new URL(page.url()).origin).toBe(urlOf('uppsala'));
-    await operator('rehome', 'ada', '--to', PLACES.melbourne.name);
+    await operator('rehome', 'ada', '--to', DEMO_INSTITUTIONS.melbourne.name);
     await page.waitForURL(({ origin }) => origin === name.url);
     await page.locator('.content-item', { hasText: 'first reads' }).waitFor();
     await browser.screenshot('1-under-the-name');
     const coordinator = name.machines.shift() as string;
     await page.goto(String((await operator('dashboard')).url));
-    await page.getByText(PLACES.uppsala.name).locator('visible=true').first().waitFor();
+    await page.getByText(DEMO_INSTITUTIONS.uppsala.name).locator('visible=true').first().waitFor();
     await browser.screenshot('2-operator');
     await page.goto('about:blank');
     name.machines.unshift(coordinator);
-    await operator('rehome', 'ada', '--to', PLACES.uppsala.name);
+    await operator('rehome', 'ada', '--to', DEMO_INSTITUTIONS.uppsala.name);
   },
 );
 
 it('says where to go once its approval is withdrawn', async () => {
-  await operator('entrance', 'withdraw', PLACES.freiburg.name);
-  expect(await operator('entrance', 'list')).toMatchObject({ entrances: [{ name: PLACES.melbourne.name }] });
+  await operator('entrance', 'withdraw', DEMO_INSTITUTIONS.freiburg.name);
+  expect(await operator('entrance', 'list')).toMatchObject({ entrances: [{ name: DEMO_INSTITUTIONS.melbourne.name }] });
   const ask = () => fetch(`${urlOf('freiburg')}/api/histories`, { headers: { 'x-api-key': key } });
   await eventually('Freiburg has heard of it', async () => (await ask()).status === 410);
   expect(await (await ask()).json()).toMatchObject({
     moved: { url: `${name.url}/network/go`, home: urlOf('uppsala') },
   });
-  await operator('entrance', 'approve', PLACES.freiburg.name);
+  await operator('entrance', 'approve', DEMO_INSTITUTIONS.freiburg.name);
   await eventually('Freiburg proxies again', async () => (await ask()).ok);
 });
 
@@ -248,7 +249,7 @@ itWith('chromium', 'python3')('goes on without the coordinator, and keeps a sign
   await transferWithBioBlend();
   await signIn(browser as TestBrowser);
   await browser?.screenshot('3-without-the-coordinator');
-  const visitor = new Visitor(name.url);
+  const visitor = new SimulatedUser(name.url);
   await visitor.signIn('ada', passwordOf('ada'));
   name.machines.push((await network.startCoordinator(['--set', `publicUrl=${name.url}`])).url);
   await eventually('her home is back', async () => (await network.node('uppsala').status()).network?.registered);

@@ -2,11 +2,11 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { ADDRESS, erase, leaveTraces, MARKS, newUser, type User, upload } from '../support/erased-user.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
 import { tracesIn } from '../support/traces.js';
 
@@ -22,7 +22,7 @@ const makeAdmin = (folder: string, email: string) =>
   callControl(folder, 'user-create', { email, username: null, admin: true, password: '' });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -31,9 +31,9 @@ describe('at a stand-alone node', () => {
   const folder = network.folderOf('uppsala');
 
   it('erases a user who was deleted before, with what she did before signing in', async () => {
-    const node = await network.startNode('uppsala', PLACES.uppsala);
+    const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
     const vera = await newUser(node.ready.url, MARKS.user);
-    const anonymous = new Visitor(node.ready.url);
+    const anonymous = new SimulatedUser(node.ready.url);
     await anonymous.open('/');
     await upload(
       { visitor: anonymous, history: (await anonymous.currentHistory()).id },
@@ -46,7 +46,7 @@ describe('at a stand-alone node', () => {
     await callControl(folder, 'usage-refresh', {});
     await callControl(folder, 'user-delete', { login: ADDRESS, yes: true });
 
-    const { stdout } = await runToEnd('galaxy-node', ['user', 'erase', ADDRESS, '--yes', '--data', folder]);
+    const { stdout } = await runProgramToExit('galaxy-node', ['user', 'erase', ADDRESS, '--yes', '--data', folder]);
     expect(stdout).toContain(`The account ${vera.id} is erased.`);
     expect(await node.command('query', 'SELECT count(*) FROM jobs')).toMatchObject({ rows: [[0]] });
     await node.program.killGroup();
@@ -54,7 +54,7 @@ describe('at a stand-alone node', () => {
   });
 
   it('lets her sign up again, with an empty account', async () => {
-    const node = await network.startNode('uppsala', PLACES.uppsala);
+    const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
     const { visitor, history } = await newUser(node.ready.url, MARKS.user);
     expect(await visitor.contents(history)).toEqual([]);
     await node.program.stop();
@@ -63,7 +63,10 @@ describe('at a stand-alone node', () => {
 
 describe('in a network of four nodes, one of which is off', () => {
   const network = networkIn('network');
-  const places = { ...PLACES, lyon: { name: 'University of Lyon', at: '45.76,4.84', address: '127.0.1.14' } };
+  const places = {
+    ...DEMO_INSTITUTIONS,
+    lyon: { name: 'University of Lyon', at: '45.76,4.84', address: '127.0.1.14' },
+  };
   const ids = Object.keys(places) as (keyof typeof places)[];
   const uppsala = network.folderOf('uppsala');
   const programOf = (id: string) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
@@ -115,9 +118,14 @@ describe('in a network of four nodes, one of which is off', () => {
     dataset = await leaveTraces(vera);
     await eventually('the colleague has read her dataset', () => colleague.visitor.download(dataset));
     for (const id of ['coordinator', 'uppsala']) {
-      await commandJson(programOf(id), ['backup', `${network.folderOf(id)}.backups`, '--data', network.folderOf(id)]);
+      await runJsonCommand(programOf(id), [
+        'backup',
+        `${network.folderOf(id)}.backups`,
+        '--data',
+        network.folderOf(id),
+      ]);
     }
-    await commandJson('galaxy-coordinator', [
+    await runJsonCommand('galaxy-coordinator', [
       'rehome',
       ADDRESS,
       '--to',
@@ -141,7 +149,7 @@ describe('in a network of four nodes, one of which is off', () => {
 
   it('erases her records at once, and lists the node that is off and the backups', async () => {
     const args = ['user', 'erase', ADDRESS, '--yes', '--libraries-to', 'heir', '--data', uppsala];
-    const { stdout } = await runToEnd('galaxy-node', args);
+    const { stdout } = await runProgramToExit('galaxy-node', args);
     expect(stdout).toMatch(/Melbourne +not erased/);
     expect(stdout.match(/records erased/g)).toHaveLength(4);
     expect(stdout).toContain('earlier backups of Uppsala University');
@@ -176,7 +184,7 @@ describe('in a network of four nodes, one of which is off', () => {
     for (const id of ['coordinator', 'uppsala']) {
       const folder = network.folderOf(id);
       rmSync(folder, { recursive: true });
-      await commandJson(programOf(id), ['restore', `${folder}.backups`, '--data', folder]);
+      await runJsonCommand(programOf(id), ['restore', `${folder}.backups`, '--data', folder]);
     }
     await network.startCoordinator();
     await Promise.all(ids.map((id) => network.startNode(id, places[id])));

@@ -8,7 +8,7 @@ import { Seeded } from '../bench/tools/seeded.js';
 import { type Answered, type ApiWorld, type Asked, fill, openApiWorld, type Person } from '../support/api-world.js';
 import type { Endpoint } from '../support/galaxy-endpoints.js';
 import { readRequestForms } from '../support/galaxy-requests.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 
 const SEED = Number(process.env.GALAXY_TEST_SEED ?? 1);
 const REQUESTS = Number(process.env.GALAXY_TEST_REQUESTS ?? 1000);
@@ -25,7 +25,7 @@ beforeAll(async () => {
   world = await openApiWorld({ folder: join(scratch.path, 'node'), listen: '127.0.3.22' });
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

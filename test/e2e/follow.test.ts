@@ -6,9 +6,9 @@
  */
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
-import { DemoNetwork, PLACES, type RunningNode } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
 import { type Expected, TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, type Program, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, type SpawnedProgram, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
 
@@ -80,7 +80,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
   let browser: TestBrowser;
   /** What the page said of itself, in its order: banner, toasts, sign-in forms. */
   const shown: string[] = [];
-  let drain: Program;
+  let drain: SpawnedProgram;
   let history = '';
   let failed: string | undefined;
 
@@ -103,7 +103,8 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
 
   const item = (what: DataName): Locator =>
     browser.page.locator('.content-item[data-state="ok"]', { hasText: new RegExp(`\\d+:\\s*${what}`) });
-  const waits = () => browser.page.locator('#galaxy-follow', { hasText: `at ${PLACES.freiburg.name} until` });
+  const waits = () =>
+    browser.page.locator('#galaxy-follow', { hasText: `at ${DEMO_INSTITUTIONS.freiburg.name} until` });
   const origin = () => new URL(browser.page.url()).origin;
 
   /** The node that answers this page, by its own word. */
@@ -224,7 +225,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
       nodeArguments: ['--set', CHEAP_PASSWORDS],
     });
     await network.startCoordinator(['--set', `locations=${JSON.stringify(VISITOR)}`]);
-    await Promise.all(Object.entries(PLACES).map(([id, place]) => network.startNode(id, place)));
+    await Promise.all(Object.entries(DEMO_INSTITUTIONS).map(([id, place]) => network.startNode(id, place)));
     for (const id of network.nodes.keys()) await network.join(id);
     await eventually('three nodes serve', async () => {
       const peers = await network.peers();
@@ -242,7 +243,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
 
   afterAll(async () => {
     await browser?.close();
-    await endAllPrograms();
+    await killAllPrograms();
     scratch.remove();
   });
 
@@ -250,7 +251,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     const { page } = browser;
     await page.goto(`${network.networkUrl}/`);
     await page.click('#register-toggle');
-    expect(await serving()).toBe(PLACES.uppsala.name);
+    expect(await serving()).toBe(DEMO_INSTITUTIONS.uppsala.name);
     expect(origin()).toBe(addressOf(network.node('uppsala')));
     for (const [field, value] of Object.entries({ ...USER, confirm: USER.password })) {
       await page.fill(`input[name=${field}]`, value);
@@ -258,7 +259,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     await page.click('button[name=create]');
     await page.locator('#user', { hasText: USER.username }).waitFor();
     await page.getByText('This history is empty.').waitFor();
-    expect(await serving()).toBe(PLACES.uppsala.name);
+    expect(await serving()).toBe(DEMO_INSTITUTIONS.uppsala.name);
     expect(origin()).toBe(addressOf(network.node('uppsala')));
     const cookies = await browser.context.cookies(network.networkUrl);
     expect(cookies.map((cookie) => cookie.name)).toContain('galaxy_network');
@@ -283,7 +284,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     const node = await followed(uppsala, 'phage genes');
     tell(`${name}: ${seconds(began)} s from the drain's begin to the page at ${node.place.name}`);
     await browser.screenshot('2-drained');
-    expect(node.place.name).toBe(PLACES.freiburg.name);
+    expect(node.place.name).toBe(DEMO_INSTITUTIONS.freiburg.name);
     expect(origin()).toBe(addressOf(node));
     await expectEverything('phage genes');
     await upload('from the second node');
@@ -312,20 +313,20 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     expect(took).toBeLessThan(FOLLOWS_WITHIN_MS * PATIENCE);
     if (leavesBehind) await waits().waitFor();
     await browser.screenshot('4-killed');
-    expect(node.place.name).toBe(PLACES.melbourne.name);
+    expect(node.place.name).toBe(DEMO_INSTITUTIONS.melbourne.name);
     expect(origin()).toBe(addressOf(node));
     await expectEverything('phage genes', 'from the second node');
     await upload('from the third node');
     await expectEverything(...AFTER_THE_CRASH);
     await expectSamePage();
     await browser.screenshot('5-uploaded-at-the-third');
-    await lookAt(`${network.networkUrl}/peers`, 'peers', (peers) => peers.getByText(PLACES.freiburg.name));
+    await lookAt(`${network.networkUrl}/peers`, 'peers', (peers) => peers.getByText(DEMO_INSTITUTIONS.freiburg.name));
   });
 
   it('the killed node starts again: the page stays, gets what only that node had, and everything becomes safe', async () => {
-    await network.startNode('freiburg', PLACES.freiburg, ['--set', 'replication.paused=false']);
+    await network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg, ['--set', 'replication.paused=false']);
     await eventually('it serves', async () => {
-      const peer = (await network.peers()).find((one) => one.name === PLACES.freiburg.name);
+      const peer = (await network.peers()).find((one) => one.name === DEMO_INSTITUTIONS.freiburg.name);
       return peer?.state === 'serving' && peer.presence === 'alive';
     });
     if (leavesBehind) {
@@ -334,8 +335,8 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
       await browser.screenshot('6-it-came-with-its-node');
     }
     await untilSafe(network.node('melbourne'));
-    await lookAt(`${origin()}/node`, 'node', (own) => own.getByText(PLACES.uppsala.name));
-    expect(await serving()).toBe(PLACES.melbourne.name);
+    await lookAt(`${origin()}/node`, 'node', (own) => own.getByText(DEMO_INSTITUTIONS.uppsala.name));
+    expect(await serving()).toBe(DEMO_INSTITUTIONS.melbourne.name);
     await expectEverything(...AFTER_THE_CRASH, ...(leavesBehind ? (['while copying was paused'] as const) : []));
   });
 

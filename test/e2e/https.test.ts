@@ -3,7 +3,7 @@
  * share one machine, and a standby has another. Only systemctl is a stand-in.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { unitText, usualService } from '../../bin/install/service-files.js';
+import { getServiceDefaults, renderSystemdUnit } from '../../bin/install/service-files.js';
 import { canMakeMachines, TestMachine } from '../support/install/machine.js';
 import { programPath } from '../support/programs.js';
 import { eventually } from '../support/stand-alone.js';
@@ -67,7 +67,10 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
   it('makes a public coordinator with two commands, and a public member with its administrator with three', async () => {
     // The node has the unit of the Debian package, and the coordinator has none, as after an installation with npm.
     const command = ['/run/bin/galaxy-node'];
-    main.write('/usr/lib/systemd/system/galaxy-node.service', unitText({ ...usualService('node'), command }));
+    main.write(
+      '/usr/lib/systemd/system/galaxy-node.service',
+      renderSystemdUnit({ ...getServiceDefaults('node'), command }),
+    );
     await main.run('useradd --system --no-log-init galaxy-node');
 
     const coordinator = await json('galaxy-coordinator service install --domain galaxy.test --network test');

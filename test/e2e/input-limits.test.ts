@@ -12,7 +12,7 @@ import {
   times,
   xlsx,
 } from '../fixtures/node/oversized.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 import { type TarEntry, tar } from '../support/tar.js';
 
@@ -35,7 +35,7 @@ beforeAll(async () => {
   list = (await ada.visitor.makeList(history, [{ name: `${'a'.repeat(40)}!`, id }])).id;
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

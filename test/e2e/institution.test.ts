@@ -2,10 +2,10 @@
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
 
 const SIBLINGS = ['one', 'two', 'three'];
@@ -16,11 +16,11 @@ const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false },
   nodeArguments: ['--set', CHEAP_PASSWORDS],
   // Everybody is next door to the other institution.
-  coordinatorArguments: ['--set', `locations=${JSON.stringify({ '127.0.0.0/8': PLACES.freiburg.at })}`],
+  coordinatorArguments: ['--set', `locations=${JSON.stringify({ '127.0.0.0/8': DEMO_INSTITUTIONS.freiburg.at })}`],
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -44,8 +44,10 @@ it('one of three nodes is killed, and its user notices nothing: a sibling serves
   await Promise.all([
     // A coordinator that has just started would wait for the node to come back.
     network.startCoordinator(['--set', 'liveness.startGraceMs=1000', '--set', 'repository.capacityBytes=1']),
-    network.startNode('other', PLACES.freiburg, ['--set', 'storage.capacityBytes=1']),
-    ...SIBLINGS.map((id, at) => network.startNode(id, { ...PLACES.uppsala, address: `127.0.1.${21 + at}` }, options)),
+    network.startNode('other', DEMO_INSTITUTIONS.freiburg, ['--set', 'storage.capacityBytes=1']),
+    ...SIBLINGS.map((id, at) =>
+      network.startNode(id, { ...DEMO_INSTITUTIONS.uppsala, address: `127.0.1.${21 + at}` }, options),
+    ),
   ]);
   await Promise.all(SIBLINGS.map((id) => network.join(id)));
 
@@ -54,7 +56,7 @@ it('one of three nodes is killed, and its user notices nothing: a sibling serves
     greeters.add((await fetch(`${network.networkUrl}/api/version`)).headers.getSetCookie()[0] ?? null);
   expect(greeters.size).toBe(SIBLINGS.length);
 
-  const ada = new Visitor(network.networkUrl);
+  const ada = new SimulatedUser(network.networkUrl);
   await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
   await network.join('other');
   const history = await ada.currentHistory();

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { openPodman, type TestPodman } from '../support/podman.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
 
@@ -18,7 +18,7 @@ const scratch = scratchFolder('interactive-');
 let podman: TestPodman | undefined;
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   await podman?.remove();
   scratch.remove();
 });

@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFil
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
-import { processesOf } from '../../node/jobs/handler/process-sweep.js';
-import { runningFoldersOf } from '../../node/jobs/isolation/machine-paths.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
+import { findDataFoldersOfPeer } from '../../node/jobs/isolation/machine-paths.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, type StandAlone, startArguments, startStandAlone } from '../support/stand-alone.js';
 import { tar } from '../support/tar.js';
@@ -38,7 +38,7 @@ const scratch = scratchFolder();
 const at = (path: string) => join(scratch.path, path);
 const test = itWith('bwrap');
 let node: StandAlone;
-let visitor: Visitor;
+let visitor: SimulatedUser;
 let history: string;
 
 function put(path: string, text: string | Buffer = SECRET): string {
@@ -78,7 +78,7 @@ async function upload(elements: object[]): Promise<string[]> {
 }
 
 async function doctorFinding(folder: string): Promise<string | undefined> {
-  const { stdout } = await runToEnd('galaxy-node', ['doctor', '--data', folder]);
+  const { stdout } = await runProgramToExit('galaxy-node', ['doctor', '--data', folder]);
   return stdout.split('\n').find((line) => line.includes('job isolation'));
 }
 
@@ -90,7 +90,7 @@ beforeAll(() => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -131,7 +131,7 @@ describe('an isolated job', () => {
   });
 
   test('finds no private file of the node, and none in its backup', async () => {
-    expect(await runToEnd('galaxy-node', ['backup', at('backup'), '--data', data])).toMatchObject({ code: 0 });
+    expect(await runProgramToExit('galaxy-node', ['backup', at('backup'), '--data', data])).toMatchObject({ code: 0 });
     const visible = put('elsewhere/visible');
     const job = await run(
       `set +e; grep -rls 'private-[m]arker' ${scratch.path}; env | grep -c 'private-[m]arker'; ls ${data}/`,
@@ -226,7 +226,7 @@ describe('an isolated job', () => {
     );
     await eventually('the job starts', () => existsSync(at('waits')));
     await visitor.api(`/api/jobs/${id}`, { method: 'DELETE', json: {}, headers: { origin: node.url } });
-    await eventually('its processes end', () => processesOf(data).length === 0);
+    await eventually('its processes end', () => findRunProcesses(data).length === 0);
     expect(existsSync(at('cleaned'))).toBe(true);
   });
 
@@ -287,5 +287,5 @@ test('the folder of a running coordinator is found by its peer id', async () => 
   const args = ['start', '--init', '--json', '--network', 'test', '--data', at('hub'), '--listen', `${HOST}:0`];
   const ports = ['network.listen', 'lobby.listen'].flatMap((name) => ['--set', `${name}=["/ip4/${HOST}/tcp/0"]`]);
   const { peerId } = await runProgram('galaxy-coordinator', [...args, ...ports]).ready;
-  expect(await runningFoldersOf(peerId)).toEqual([at('hub')]);
+  expect(await findDataFoldersOfPeer(peerId)).toEqual([at('hub')]);
 });

@@ -2,9 +2,9 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
 import { fetchUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
@@ -19,7 +19,7 @@ const network = new DemoNetwork({
   nodeArguments: ['--set', CHEAP_PASSWORDS],
 });
 /** A script of hers, at the network's address: it goes where she is at home. */
-let script: Visitor;
+let script: SimulatedUser;
 
 beforeAll(async () => {
   const { url } = await network.startCoordinator();
@@ -32,12 +32,12 @@ beforeAll(async () => {
   }
   const { visitor } = await newVisitor(network.node('first').ready.url, 'ada');
   const { id } = await visitor.whoAmI();
-  script = new Visitor(url);
+  script = new SimulatedUser(url);
   script.apiKey = await visitor.api(`/api/users/${id}/api_key`, { method: 'POST', headers: { origin: visitor.base } });
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

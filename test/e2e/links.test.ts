@@ -10,7 +10,7 @@ import { zipOf } from '../fixtures/node/commands/tool-test/archives.js';
 import { registry, TRS_ID, WORKFLOW_FILE } from '../fixtures/node/remote/registry.js';
 import { ftpServer, itWithFtp, servingFile, webServer } from '../fixtures/node/remote/servers.js';
 import { TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
@@ -59,7 +59,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   registryServer.close();
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

@@ -1,10 +1,10 @@
 /** `galaxy-node user local-only` with real processes, checked on the holders' disks. */
 import { afterAll, expect, it } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import type { PlacementReport } from '../../node/commands/user-placement.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { ADDRESS, MARKS, newUser, upload } from '../support/erased-user.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
 import { tracesIn } from '../support/traces.js';
 
@@ -17,14 +17,14 @@ const network = new DemoNetwork({
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
 it('leaves no name and no byte of her data at another institution or in the repository', async () => {
   const [home, other, coordinator] = await Promise.all([
-    network.startNode('uppsala', PLACES.uppsala),
-    network.startNode('melbourne', PLACES.melbourne),
+    network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala),
+    network.startNode('melbourne', DEMO_INSTITUTIONS.melbourne),
     network.startCoordinator(),
   ]);
   // She signs up before her node joins, so her id does not tell her institution.
@@ -38,7 +38,7 @@ it('leaves no name and no byte of her data at another institution or in the repo
   });
 
   const folder = network.folderOf('uppsala');
-  const { stdout } = await runToEnd('galaxy-node', ['user', 'local-only', ADDRESS, 'on', '--data', folder]);
+  const { stdout } = await runProgramToExit('galaxy-node', ['user', 'local-only', ADDRESS, 'on', '--data', folder]);
   expect(stdout).toContain(`${ADDRESS} is local-only`);
   await upload(vera, MARKS.name, `${MARKS.content} later\n`);
   const outside = async () =>

@@ -2,18 +2,24 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CommandFailed, commandJson, DemoNetwork, PLACES, type RunningNode } from '../../bin/demo/network.js';
+import {
+  CommandFailed,
+  DEMO_INSTITUTIONS,
+  DemoNetwork,
+  type RunningNode,
+  runJsonCommand,
+} from '../../bin/demo/network.js';
 import { joinCall } from '../../protocol/calls/join.js';
-import { systemClock as clock, deadline } from '../../protocol/runtime/clock.js';
+import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
-import { openGate } from '../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueInvitation, parseInvitation } from '../../protocol/trust/invitation.js';
-import { call } from '../../protocol/wire/rpc.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { eventually } from '../support/stand-alone.js';
 
 interface Listed {
@@ -42,7 +48,7 @@ async function listed(name: string): Promise<Listed> {
 }
 
 const operate = (of: DemoNetwork, command: string) =>
-  commandJson('galaxy-coordinator', [command, '--data', of.folderOf('coordinator')]);
+  runJsonCommand('galaxy-coordinator', [command, '--data', of.folderOf('coordinator')]);
 
 const serving = (...names: string[]) =>
   eventually(`${names.join(', ')} serve`, async () => {
@@ -72,7 +78,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -82,12 +88,12 @@ describe('a network of one, two and three nodes', () => {
   it.each(order.map((id, index) => [index + 1, id] as const))(
     'takes its node number %i, %s, by one line',
     async (n, id) => {
-      await network.startNode(id, PLACES[id]);
+      await network.startNode(id, DEMO_INSTITUTIONS[id]);
       const joined = await network.join(id);
-      expect(joined).toMatchObject({ network: 'demo', name: PLACES[id].name, nodeNumber: n, running: true });
+      expect(joined).toMatchObject({ network: 'demo', name: DEMO_INSTITUTIONS[id].name, nodeNumber: n, running: true });
       expect(joined.reachable).toEqual({ peer: 'directly', web: 'directly' });
-      await serving(...order.slice(0, n).map((member) => PLACES[member].name));
-      const others = order.slice(0, n - 1).map((member) => PLACES[member].name);
+      await serving(...order.slice(0, n).map((member) => DEMO_INSTITUTIONS[member].name));
+      const others = order.slice(0, n - 1).map((member) => DEMO_INSTITUTIONS[member].name);
       await eventually(`${id} is connected to every other`, async () => {
         const { network: mine, peers } = await report(id);
         const connected = peers.filter((peer) => peer.connected).map(({ name }) => name);
@@ -97,7 +103,7 @@ describe('a network of one, two and three nodes', () => {
   );
 
   it('hears each of them again and again', async () => {
-    const names = order.map((id) => PLACES[id].name);
+    const names = order.map((id) => DEMO_INSTITUTIONS[id].name);
     const before = new Map(await Promise.all(names.map(async (name) => [name, await listed(name)] as const)));
     for (const name of names) {
       const last = before.get(name)?.lastHeardMs ?? Number.POSITIVE_INFINITY;
@@ -107,7 +113,7 @@ describe('a network of one, two and three nodes', () => {
   });
 
   it('takes them back by themselves when the coordinator was away, and they served meanwhile', async () => {
-    const names = order.map((id) => PLACES[id].name);
+    const names = order.map((id) => DEMO_INSTITUTIONS[id].name);
     expect((await network.coordinator?.stop('SIGINT'))?.code).toBe(0);
     for (const id of order) {
       await eventually(`${id} notices`, async () => (await report(id)).network?.registered === false);
@@ -123,14 +129,17 @@ describe('a network of one, two and three nodes', () => {
   });
 
   it('notices a node that was killed and takes it back when it starts again', async () => {
-    const before = await listed(PLACES.freiburg.name);
+    const before = await listed(DEMO_INSTITUTIONS.freiburg.name);
     await network.node('freiburg').program.killGroup();
-    await eventually('it is not alive any more', async () => (await listed(PLACES.freiburg.name)).presence !== 'alive');
-    await serving(PLACES.uppsala.name, PLACES.melbourne.name);
-    const again = await network.startNode('freiburg', PLACES.freiburg);
+    await eventually(
+      'it is not alive any more',
+      async () => (await listed(DEMO_INSTITUTIONS.freiburg.name)).presence !== 'alive',
+    );
+    await serving(DEMO_INSTITUTIONS.uppsala.name, DEMO_INSTITUTIONS.melbourne.name);
+    const again = await network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg);
     expect(again.ready.peerId).toBe(before.peerId);
     expect(again.ready.network).toBe('demo');
-    await serving(PLACES.freiburg.name);
+    await serving(DEMO_INSTITUTIONS.freiburg.name);
   });
 });
 
@@ -206,12 +215,12 @@ describe('those who are kept out', () => {
     const coordinator = parseInvitation(await network.invite('Real Institute', undefined)).coordinator;
     const key = await NodeKey.generate();
     const host = await createLibp2pHost(
-      { key, gate: openGate, log, clock },
+      { key, gate: allowAllPeersGate, log, clock },
       { listen: ['/ip4/127.0.1.22/tcp/0'], announce: [], gossip: false, dht: false },
     );
     await host.start();
     try {
-      await host.connect(coordinator, addresses.lobby, deadline(PROCESS_HANG_MS));
+      await host.connect(coordinator, addresses.lobby, createTimeoutSignal(PROCESS_HANG_MS));
       const request = {
         network: 'demo',
         secret: randomBytes(32).toString('hex'),
@@ -219,15 +228,19 @@ describe('those who are kept out', () => {
         addresses: [],
         publicUrl: null,
       };
-      await expect(call(host, coordinator, joinCall, request, deadline(PROCESS_HANG_MS))).rejects.toMatchObject({
+      await expect(
+        callPeer(host, coordinator, joinCall, request, createTimeoutSignal(PROCESS_HANG_MS)),
+      ).rejects.toMatchObject({
         code: 'join/unknown-invitation',
       });
       await host.disconnect(coordinator);
-      await expect(host.connect(coordinator, addresses.network, deadline(PROCESS_HANG_MS))).rejects.toThrow();
+      await expect(
+        host.connect(coordinator, addresses.network, createTimeoutSignal(PROCESS_HANG_MS)),
+      ).rejects.toThrow();
       // This one started as a member, so it said where it listens.
       const { peerId, addresses: doors } = network.node('freiburg').ready;
       expect(doors.length).toBeGreaterThan(0);
-      await expect(host.connect(peerId, doors, deadline(PROCESS_HANG_MS))).rejects.toThrow();
+      await expect(host.connect(peerId, doors, createTimeoutSignal(PROCESS_HANG_MS))).rejects.toThrow();
     } finally {
       await host.stop();
     }
@@ -237,7 +250,7 @@ describe('those who are kept out', () => {
   it('a node that was revoked, at once and after its own restart, and it is told why', async () => {
     const guest = network.node('guest');
     const { peerId } = guest.ready;
-    await commandJson('galaxy-coordinator', [
+    await runJsonCommand('galaxy-coordinator', [
       ...['revoke', peerId, '--reason', 'key was stolen', '--data', network.folderOf('coordinator')],
     ]);
     expect((await listed('Guest Institute')).state).toBe('revoked');
@@ -255,7 +268,7 @@ describe('those who are kept out', () => {
     await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
     // Nobody lets it say a word any more; it has it in writing.
     await cutOff(/was revoked from the network: key was stolen/);
-    await serving(PLACES.uppsala.name, PLACES.freiburg.name, PLACES.melbourne.name);
+    await serving(DEMO_INSTITUTIONS.uppsala.name, DEMO_INSTITUTIONS.freiburg.name, DEMO_INSTITUTIONS.melbourne.name);
   });
 
   it('a node that was revoked while it was off learns it, and why, when it starts', async () => {
@@ -263,7 +276,7 @@ describe('those who are kept out', () => {
     const sleeper = await network.startNode('sleeper', place);
     await network.join('sleeper');
     await sleeper.program.stop();
-    await commandJson('galaxy-coordinator', [
+    await runJsonCommand('galaxy-coordinator', [
       ...['revoke', sleeper.ready.peerId, '--reason', 'closed', '--data', network.folderOf('coordinator')],
     ]);
     await network.startNode('sleeper', place);

@@ -5,9 +5,9 @@
 import type { Agent } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { Machines } from '../support/machines/machines.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
 
 const whyNot = Machines.whyNot();
@@ -25,11 +25,11 @@ describe.skipIf(whyNot !== undefined)(`machines of their own${whyNot === undefin
     readonly histories = new Map<string, string>();
     readonly texts = new Map<string, string>();
 
-    constructor(readonly api: Visitor) {}
+    constructor(readonly api: SimulatedUser) {}
 
     /** Where a node is, by its own address. */
     at(id: string): User {
-      const there = new User(new Visitor(network.node(id).ready.url, { agent: agents.get(id) as Agent }));
+      const there = new User(new SimulatedUser(network.node(id).ready.url, { agent: agents.get(id) as Agent }));
       there.api.apiKey = this.api.apiKey;
       return Object.assign(there, { histories: this.histories, texts: this.texts });
     }
@@ -73,11 +73,11 @@ describe.skipIf(whyNot !== undefined)(`machines of their own${whyNot === undefin
   /** Signed up with a browser that the network sends to this node. */
   async function newUser(name: string, node: RunningNode): Promise<User> {
     const agent = agents.get('visitor') as Agent;
-    const browser = new Visitor(network.networkUrl, { agent });
+    const browser = new SimulatedUser(network.networkUrl, { agent });
     browser.useCookie('galaxy_network_node', node.ready.peerId);
     await browser.signUp(`${name}@example.org`, name, passwordOf(name));
     const { id } = await browser.whoAmI();
-    const user = new User(new Visitor(network.networkUrl, { agent }));
+    const user = new User(new SimulatedUser(network.networkUrl, { agent }));
     user.api.apiKey = await browser.api<string>(`/api/users/${id}/api_key`, { method: 'POST', json: {} });
     return user;
   }
@@ -128,7 +128,7 @@ describe.skipIf(whyNot !== undefined)(`machines of their own${whyNot === undefin
   });
 
   afterAll(async () => {
-    await endAllPrograms();
+    await killAllPrograms();
     machines?.remove();
     scratch.remove();
   });

@@ -7,9 +7,9 @@ import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import type { PeerRow } from '../../coordinator/members/peer.js';
-import { timingKey } from '../../protocol/runtime/http/timing-page.js';
+import { getLatencyCookieKey } from '../../protocol/runtime/http/timing-page.js';
 import { PAGE_WAIT_MS, TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
 import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
@@ -71,7 +71,7 @@ const startNode = (id: Id, more: string[]) =>
 const listed = (id: Id, expected: Partial<PeerRow & { accounts: number }>) =>
   expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
 const coordinator = (...command: string[]) =>
-  runToEnd('galaxy-coordinator', [...command, '--data', network.folderOf('coordinator')]);
+  runProgramToExit('galaxy-coordinator', [...command, '--data', network.folderOf('coordinator')]);
 const routing = async () => (await fetch(`${network.networkUrl}/api/network/home`)).text();
 
 /** Opens the network's address, and returns the node whose page is shown in the end. */
@@ -135,7 +135,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await browser?.close();
-  await endAllPrograms();
+  await killAllPrograms();
   for (const { server } of Object.values(lines)) server.close();
   scratch.remove();
 });
@@ -173,7 +173,7 @@ it("an entrance routes a first visit to the network's name in the same way", asy
     return (answer as IncomingMessage).resume().headers;
   };
   await expect.poll(async () => (await ask('/a'))['content-security-policy']).toContain(lines[near].url);
-  const report = await ask(`/a?galaxy_rtt=${timingKey(network.node(near).ready.peerId)}.10`);
+  const report = await ask(`/a?galaxy_rtt=${getLatencyCookieKey(network.node(near).ready.peerId)}.10`);
   expect(report.location).toBe(`${lines[near].url}/a`);
 });
 

@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
 
@@ -23,13 +23,16 @@ const data = network.folderOf('uppsala');
 describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'true')("the node's page", () => {
   let browser: TestBrowser;
   let url: string;
-  let bob: { visitor: Visitor; history: string };
+  let bob: { visitor: SimulatedUser; history: string };
   const asked = new Set<string>();
   const shows = (selector: string, text: string | RegExp) =>
     browser.page.locator(selector, { hasText: text }).waitFor();
 
   beforeAll(async () => {
-    const [, node] = await Promise.all([network.startCoordinator(), network.startNode('uppsala', PLACES.uppsala)]);
+    const [, node] = await Promise.all([
+      network.startCoordinator(),
+      network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala),
+    ]);
     url = node.ready.url;
     await network.join('uppsala');
     const ada = { email: 'ada@example.org', username: 'ada', password: passwordOf('ada'), admin: true };
@@ -48,7 +51,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
 
   afterAll(async () => {
     await browser?.close();
-    await endAllPrograms();
+    await killAllPrograms();
     scratch.remove();
   });
 

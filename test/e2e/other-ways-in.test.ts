@@ -5,10 +5,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../support/openid-provider.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
 import { eventually } from '../support/stand-alone.js';
 
@@ -16,7 +16,7 @@ const NODES = ['uppsala', 'freiburg'] as const;
 const scratch = scratchFolder('galaxy-ways-in-');
 const network = new DemoNetwork({ folder: scratch.path, logLevel: 'info', port: 0, publicUrls: false });
 /** At each node somebody worked before it joined. */
-const visits = new Map<string, Visitor>();
+const visits = new Map<string, SimulatedUser>();
 let provider: OpenIdProviderServer;
 let smtp: SmtpServer;
 
@@ -35,8 +35,8 @@ beforeAll(async () => {
   const set = Object.entries(options).flatMap(([name, value]) => ['--set', `${name}=${value}`]);
   await network.startCoordinator();
   for (const id of NODES) {
-    const { ready, place } = await network.startNode(id, PLACES[id], set);
-    const visitor = new Visitor(ready.url);
+    const { ready, place } = await network.startNode(id, DEMO_INSTITUTIONS[id], set);
+    const visitor = new SimulatedUser(ready.url);
     await visitor.open('/');
     const history = await visitor.currentHistory();
     await visitor.waitForDataset((await visitor.paste(history.id, `made at ${place.name}\n`)).id);
@@ -50,15 +50,15 @@ beforeAll(async () => {
   });
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   await Promise.all([provider.close(), smtp.close()]);
   scratch.remove();
 });
 
-const who = async (visitor: Visitor) =>
+const who = async (visitor: SimulatedUser) =>
   (await visitor.api<{ username: string } | null>('/api/whoami'))?.username ?? null;
 /** To the provider, which sends her back at once, and on to wherever that leads. */
-const byProvider = async (visitor: Visitor) => {
+const byProvider = async (visitor: SimulatedUser) => {
   const headers = { origin: new URL(visitor.base).origin };
   const { redirect_uri } = await visitor.api<{ redirect_uri: string }>('/authnz/institute/login', {
     method: 'POST',
@@ -67,10 +67,10 @@ const byProvider = async (visitor: Visitor) => {
   return visitor.open(redirect_uri);
 };
 /** The node that serves whom the network's address sends to her home. */
-const homeOf = async (visitor: Visitor) => String((await visitor.fetch('/api/version')).headers['x-galaxy-node']);
+const homeOf = async (visitor: SimulatedUser) => String((await visitor.fetch('/api/version')).headers['x-galaxy-node']);
 
 it('who is new gets an account at the network’s address, and it opens at the other node as well', async () => {
-  const nora = new Visitor(network.networkUrl);
+  const nora = new SimulatedUser(network.networkUrl);
   await nora.open('/login/start');
   const asked = new URL((await byProvider(nora)).url).searchParams;
   const create = `/authnz/institute/create_user?token=${asked.get('provider_token')}`;
@@ -82,13 +82,13 @@ it('who is new gets an account at the network’s address, and it opens at the o
   const other = [...network.nodes.values()].find(
     ({ place }) => !home.includes(place.name.replace(/[^\x20-\x7e]/g, '?')),
   );
-  const elsewhere = new Visitor(other?.ready.url ?? '');
+  const elsewhere = new SimulatedUser(other?.ready.url ?? '');
   await elsewhere.open('/login/start');
   await byProvider(elsewhere);
   expect([elsewhere.base, await who(elsewhere)]).toEqual([network.networkUrl, 'nora']);
   expect(await homeOf(elsewhere)).toBe(home);
 
-  const forgetful = new Visitor(other?.ready.url ?? '');
+  const forgetful = new SimulatedUser(other?.ready.url ?? '');
   const headers = { origin: forgetful.base };
   await forgetful.api('/user/reset_password', { method: 'POST', headers, json: { email: 'nora' } });
   await smtp.received(1);
@@ -100,7 +100,7 @@ it('who is new gets an account at the network’s address, and it opens at the o
   await forgetful.open('/');
   expect([forgetful.base, await who(forgetful)]).toEqual([network.networkUrl, 'nora']);
 
-  const early = visits.get(other?.ready.url ?? '') as Visitor;
+  const early = visits.get(other?.ready.url ?? '') as SimulatedUser;
   await early.signIn('nora', 'a new password');
   expect([early.base, await who(early)]).toEqual([network.networkUrl, 'nora']);
   const { id, name } = await early.currentHistory();

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Locator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { byHand } from '../support/by-hand.js';
 import { type Expected, TestBrowser } from '../support/chromium.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 import { type FormField, offered } from '../support/tool-form.js';
@@ -44,7 +44,7 @@ interface Details {
 const scratch = scratchFolder();
 const hand = join(scratch.path, 'hand');
 let url: string;
-let visitor: Visitor;
+let visitor: SimulatedUser;
 let history: string;
 let browser: TestBrowser | undefined;
 
@@ -56,7 +56,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await browser?.close();
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

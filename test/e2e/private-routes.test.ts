@@ -9,7 +9,7 @@ import { Seeded } from '../bench/tools/seeded.js';
 import { type Asked, ask, fill, type Person, personAt } from '../support/api-world.js';
 import { type Endpoint, galaxyEndpoints, routesFor } from '../support/galaxy-endpoints.js';
 import { readRequestForms } from '../support/galaxy-requests.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { describeRoutes } from '../support/releases/interface.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
 
@@ -80,7 +80,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

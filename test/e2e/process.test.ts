@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { Visitor } from '../../bin/demo/visitor.js';
-import { processesOf } from '../../node/jobs/handler/process-sweep.js';
-import { endAllPrograms, type Program, runToEnd, scratchFolder } from '../support/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
+import { killAllPrograms, runProgramToExit, type SpawnedProgram, scratchFolder } from '../support/processes.js';
 import {
   CHEAP_PASSWORDS,
   eventually,
@@ -24,18 +24,18 @@ const scratch = scratchFolder();
 let folders = 0;
 const newFolder = () => join(scratch.path, `node-${++folders}`);
 
-afterEach(() => endAllPrograms());
+afterEach(() => killAllPrograms());
 afterAll(() => scratch.remove());
 
 const command = (folder: string, args: string[], input?: string) =>
-  runToEnd('galaxy-node', [...args, '--data', folder], { ...(input === undefined ? {} : { input }) });
+  runProgramToExit('galaxy-node', [...args, '--data', folder], { ...(input === undefined ? {} : { input }) });
 
 /** Starts on a folder; the second start takes the port of the first, as an institution's address stays the same. */
 function start(folder: string, more: string[] = [], url?: string) {
   return startStandAlone({ folder, listen: url === undefined ? ADDRESS : new URL(url).host, more });
 }
 
-const KILLS: [string, (program: Program) => Promise<unknown>][] = [
+const KILLS: [string, (program: SpawnedProgram) => Promise<unknown>][] = [
   ['alone', (program) => program.killAlone()],
   ['with its process group', (program) => program.killGroup()],
 ];
@@ -93,7 +93,7 @@ describe('a node that is killed', () => {
 
     const second = await start(folder, options, first.url);
     await eventually('the handler of the killed node is gone', () => handlers.every((pid) => !isAlive(pid)));
-    expect(processesOf(folder)).not.toEqual([]);
+    expect(findRunProcesses(folder)).not.toEqual([]);
     expect((await visitor.api(`/api/jobs/${job}`)).state).toBe('running');
     writeFileSync(gate, '');
     expect((await visitor.waitForDataset(output)).state).toBe('ok');
@@ -106,7 +106,7 @@ describe('a node that is killed', () => {
     ]);
     expect((await second.program.stop()).code).toBe(0);
     expect(lines(witness)).toBe(1);
-    await eventually('nothing of the jobs is left', () => processesOf(folder).length === 0);
+    await eventually('nothing of the jobs is left', () => findRunProcesses(folder).length === 0);
   });
 
   it('keeps sessions, API keys and histories over an orderly restart as over a crash', async () => {
@@ -127,7 +127,7 @@ describe('a node that is killed', () => {
 
     await start(folder, [], first.url);
     expect(await visitor.contents(history)).toEqual(before);
-    const script = new Visitor(first.url);
+    const script = new SimulatedUser(first.url);
     script.apiKey = key;
     expect((await script.whoAmI()).username).toBe('ada');
     expect((await script.download(dataset.id)).sha256).toBe(sha256('over restarts\n'));
@@ -209,14 +209,14 @@ describe('commands beside a node', () => {
       ['ada', true],
       ['linus', false],
     ] as const) {
-      const visitor = new Visitor(url);
+      const visitor = new SimulatedUser(url);
       await visitor.signIn(name, passwordOf(name));
       expect(await visitor.whoAmI()).toMatchObject({ username: name, is_admin: admin });
     }
     const passwd = await command(folder, ['user', 'passwd', 'linus', '--password-stdin'], 'another one\n');
     expect(passwd.code).toBe(0);
-    await expect(new Visitor(url).signIn('linus', passwordOf('linus'))).rejects.toThrow();
-    await new Visitor(url).signIn('linus', 'another one');
+    await expect(new SimulatedUser(url).signIn('linus', passwordOf('linus'))).rejects.toThrow();
+    await new SimulatedUser(url).signIn('linus', 'another one');
   });
 
   it('refuse a password where nobody can be asked, and an address that is none, in one line', async () => {

@@ -2,8 +2,8 @@
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
 
 /** The fields that this file reads, of whichever answer has them. */
@@ -28,7 +28,7 @@ interface Json extends Record<Text, string>, Record<List, [Json, ...Json[]]> {
   input_connections: Record<string, Json | Json[]>;
 }
 interface Place {
-  user: Visitor;
+  user: SimulatedUser;
   history: string;
 }
 
@@ -39,17 +39,18 @@ const network = new DemoNetwork({
   port: 0,
   nodeArguments: ['--set', CHEAP_PASSWORDS],
 });
-let ana: Visitor;
-let bob: Visitor;
+let ana: SimulatedUser;
+let bob: SimulatedUser;
 let original: Place;
 
-const get = <T = Json>(user: Visitor, path: string) => user.api<T>(`/api/${path}`);
-const post = (user: Visitor, path: string, json: object) => user.api<Json>(`/api/${path}`, { method: 'POST', json });
-const put = (user: Visitor, path: string, json = {}) => user.api<Json>(`/api/${path}`, { method: 'PUT', json });
+const get = <T = Json>(user: SimulatedUser, path: string) => user.api<T>(`/api/${path}`);
+const post = (user: SimulatedUser, path: string, json: object) =>
+  user.api<Json>(`/api/${path}`, { method: 'POST', json });
+const put = (user: SimulatedUser, path: string, json = {}) => user.api<Json>(`/api/${path}`, { method: 'PUT', json });
 const contents = ({ user, history }: Place): Promise<Json[]> =>
   get(user, `histories/${history}/contents?v=dev&view=detailed&order=hid-asc`);
-const empty = async (user: Visitor) => ({ user, history: (await post(user, 'histories', { name: 'Study' })).id });
-const other = (user: Visitor) => (user === ana ? bob : ana);
+const empty = async (user: SimulatedUser) => ({ user, history: (await post(user, 'histories', { name: 'Study' })).id });
+const other = (user: SimulatedUser) => (user === ana ? bob : ana);
 const hda = ({ id }: { id: string }) => ({ src: 'hda', id });
 const hdca = ({ id }: { id: string }) => ({ src: 'hdca', id });
 const over = (list: Json, type?: string) => ({ batch: true, values: [{ ...hdca(list), map_over_type: type }] });
@@ -75,7 +76,7 @@ async function publish({ user, history }: Place) {
   await eventually('the other node sees the history', () => get(other(user), `histories/${history}`));
 }
 
-async function importArchive(user: Visitor, bytes: Buffer): Promise<Place> {
+async function importArchive(user: SimulatedUser, bytes: Buffer): Promise<Place> {
   const store_content_uri = `base64://${bytes.toString('base64')}`;
   return { user, history: (await post(user, 'histories/from_store', { store_content_uri })).id };
 }
@@ -85,7 +86,7 @@ async function download({ user, history }: Place, reader = user) {
   return reader.fetch(link.pathname + link.search);
 }
 
-async function copyItems(from: Place, user: Visitor): Promise<Place> {
+async function copyItems(from: Place, user: SimulatedUser): Promise<Place> {
   const to = await empty(user);
   // Results are copied before their inputs.
   for (const { id, visible, history_content_type: type } of (await contents(from)).reverse()) {
@@ -107,7 +108,10 @@ const ways: Record<string, (from: Place) => Promise<Place>> = {
   'shared items': (from) => publish(from).then(() => copyItems(from, other(from.user))),
   async link(from) {
     await publish(from);
-    return importArchive(other(from.user), (await download(from, new Visitor(network.node('south').ready.url))).body);
+    return importArchive(
+      other(from.user),
+      (await download(from, new SimulatedUser(network.node('south').ready.url))).body,
+    );
   },
 };
 
@@ -177,7 +181,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

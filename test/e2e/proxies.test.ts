@@ -10,7 +10,7 @@ import { request } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { expect, onTestFinished } from 'vitest';
-import { siteText } from '../../bin/install/https-settings.js';
+import { renderCaddySite } from '../../bin/install/https-settings.js';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
@@ -34,7 +34,11 @@ const PROXIES = {
     args: 'run --adapter caddyfile --config proxy.conf',
     config(kind: FolderKind, port: number, upstream: string): string {
       const domain = `${NAME}:${port}`;
-      const site = siteText(kind, { domain }, upstream, { cert: 'galaxy.pem', key: 'galaxy.key', domains: [domain] });
+      const site = renderCaddySite(kind, { domain }, upstream, {
+        cert: 'galaxy.pem',
+        key: 'galaxy.key',
+        domains: [domain],
+      });
       return `{\nadmin off\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n${site}`;
     },
   },

@@ -5,12 +5,18 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { Visitor } from '../../bin/demo/visitor.js';
-import { processesOf } from '../../node/jobs/handler/process-sweep.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { activationLink } from '../support/activation-link.js';
 import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../support/openid-provider.js';
-import { endAllPrograms, type Program, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import {
+  killAllPrograms,
+  runProgram,
+  runProgramToExit,
+  type SpawnedProgram,
+  scratchFolder,
+} from '../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
 import { CHEAP_PASSWORDS, eventually, isAlive } from '../support/stand-alone.js';
 
@@ -31,20 +37,20 @@ const nodeFile = join(folders.node, 'galaxy-node.yml');
 const secrets = [...Object.values(SECRETS), CLIENT.secret, btoa(`\0galaxy\0${SECRETS.smtp}`)];
 /** Stands for a bucket and for a site with data. It fails, and repeats what it was sent as such servers do. */
 const failing = createServer((request, response) => response.writeHead(500).end(`cannot serve ${request.url}`));
-let coordinator: Program;
-let node: Program;
+let coordinator: SpawnedProgram;
+let node: SpawnedProgram;
 let smtp: SmtpServer;
 let provider: OpenIdProviderServer;
 let failingAt: string;
 let url: string;
-let ada: Visitor;
+let ada: SimulatedUser;
 let history: string;
 
 const command = (kind: keyof typeof folders, ...args: string[]) =>
-  runToEnd(`galaxy-${kind}`, [...args, '--data', folders[kind]]);
-const logOf = ({ errors }: Program) =>
+  runProgramToExit(`galaxy-${kind}`, [...args, '--data', folders[kind]]);
+const logOf = ({ errors }: SpawnedProgram) =>
   errors.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line) as Record<string, unknown>);
-const logged = (program: Program, wanted: Record<string, unknown>) =>
+const logged = (program: SpawnedProgram, wanted: Record<string, unknown>) =>
   eventually(JSON.stringify(wanted), () =>
     logOf(program).find((line) => Object.entries(wanted).every(([key, value]) => line[key] === value)),
   );
@@ -79,7 +85,7 @@ beforeAll(async () => {
   const { line } = (await callControl(folders.coordinator, 'invite', invitation)) as { line: string };
   secrets.push(line.slice(-40));
   await callControl(folders.node, 'join', { line });
-  ada = new Visitor(url);
+  ada = new SimulatedUser(url);
   await eventually('the node takes users', async () => (await ada.fetch('/api/version')).status === 200);
   await ada.signUp('ada@example.org', 'ada', SECRETS.password);
   await ada.open('/');
@@ -90,7 +96,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   failing.closeAllConnections();
   failing.close();
   await Promise.all([smtp.close(), provider.close()]);
@@ -137,7 +143,7 @@ it('SIGHUP loads a new tool and gives a waiting job its slot, while a job runs o
   );
   hangUp();
   await eventually('both jobs run', () => runs().length === 2);
-  expect(runs().map((folder) => processesOf(folder).length > 0)).toEqual([true, true]);
+  expect(runs().map((folder) => findRunProcesses(folder).length > 0)).toEqual([true, true]);
   expect(await logged(node, { msg: 'changed options wait for a restart' })).toMatchObject({
     options: ['jobs.handlers'],
   });
@@ -164,7 +170,7 @@ it('no log has a secret, or a key twice', async () => {
   const { id } = await ada.whoAmI();
   const key = (await ada.fetch(`/api/users/${id}/api_key`, post({}))).body.toString().replaceAll('"', '');
   expect(key).toHaveLength(48);
-  const script = new Visitor(url);
+  const script = new SimulatedUser(url);
   for (const query of [
     `key=${key}`,
     `k%65y=${key}`,
@@ -186,7 +192,7 @@ it('no log has a secret, or a key twice', async () => {
     post({ history_id: history, targets: [{ destination: { type: 'hdas' }, elements }] }),
   );
 
-  const browser = new Visitor(url);
+  const browser = new SimulatedUser(url);
   provider.user = { sub: 'grace', email: 'grace@example.org', email_verified: true };
   const begun = await browser.api<{ redirect_uri: string }>('/authnz/institute/login', post({}));
   const back = String((await browser.fetch(begun.redirect_uri, { redirects: 0 })).headers.location);
@@ -196,7 +202,7 @@ it('no log has a secret, or a key twice', async () => {
   await smtp.received(2);
   const letter = (smtp.letters[1]?.text ?? '').replaceAll('=\n', '').replaceAll('=3D', '=');
   const token = /token=([\w.-]+)/.exec(letter)?.[1] ?? '';
-  const forgetful = new Visitor(url);
+  const forgetful = new SimulatedUser(url);
   await forgetful.open(`/login/start?token=${token}`);
   await forgetful.api(
     '/user/change_password',

@@ -3,7 +3,7 @@
  * from each release are sent to this version. Intended changes are listed in test/support/replay/exceptions.ts.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { RELEASES } from '../support/releases/interface.js';
 import { type Change, covers, EXCEPTIONS } from '../support/replay/exceptions.js';
 import { breakingChanges, type Outcome } from '../support/replay/outcomes.js';
@@ -33,7 +33,7 @@ describe.each(RELEASES)('the recorded requests of version %s', (release) => {
   });
 
   afterAll(async () => {
-    await endAllPrograms();
+    await killAllPrograms();
     scratch.remove();
   });
 

@@ -1,13 +1,13 @@
 /** The client of test/conformance/second-client, which shares no code with the product, against real processes. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { fetchBlob, idOf, manifestOf } from '../conformance/second-client/blobs.js';
 import { connect, createHost, join, type Membership } from '../conformance/second-client/client.js';
 import { fetchMembers } from '../conformance/second-client/members.js';
 import { type Peer, register } from '../conformance/second-client/registration.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, newVisitor } from '../support/stand-alone.js';
 
 const SMALL = 'hello\n';
@@ -40,14 +40,17 @@ function reach(source: (typeof SOURCES)[number]) {
 }
 
 beforeAll(async () => {
-  const [, node] = await Promise.all([network.startCoordinator(), network.startNode('uppsala', PLACES.uppsala)]);
+  const [, node] = await Promise.all([
+    network.startCoordinator(),
+    network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala),
+  ]);
   [line] = await Promise.all([network.invite('Reader', undefined), network.join('uppsala')]);
   const { visitor, history } = await newVisitor(node.ready.url, 'ada');
   for (const text of [SMALL, LARGE]) await visitor.paste(history, text, { ext: 'txt' });
 });
 
 afterAll(async () => {
-  await Promise.all([host.stop(), other.stop(), endAllPrograms()]);
+  await Promise.all([host.stop(), other.stop(), killAllPrograms()]);
   scratch.remove();
 });
 
@@ -70,7 +73,7 @@ describe('a client that shares no code with the product', () => {
     for (const source of SOURCES) {
       await vi.waitFor(async () => {
         const { members, revoked } = await fetchMembers(await reach(source), membership.invitation);
-        expect(members.map(({ name }) => name).sort()).toEqual(['Reader', PLACES.uppsala.name]);
+        expect(members.map(({ name }) => name).sort()).toEqual(['Reader', DEMO_INSTITUTIONS.uppsala.name]);
         expect(revoked).toMatchObject([{ peerId: credential.peerId }]);
       }, PATIENCE);
     }

@@ -1,8 +1,8 @@
 /** A history is shared at one node, and a colleague at another opens the same link: by name, by its id, and as a visitor. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-sharing-');
@@ -32,7 +32,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -83,7 +83,7 @@ it('a visitor at the network’s address reads what is shared by link, whichever
   await eve.paste(history, 'one\n', { name: 'numbers' });
   await eve.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
   for (const base of [network.networkUrl, network.node('south').ready.url]) {
-    const visitor = new Visitor(base);
+    const visitor = new SimulatedUser(base);
     await eventually(`a visitor of ${base} sees it`, async () => {
       const answer = await visitor.fetch(`/api/histories/${history}/contents`);
       return answer.status === 200 && answer.json<{ name: string }[]>()[0]?.name === 'numbers';
@@ -95,7 +95,9 @@ it('published histories and libraries stand in the lists of every node', async (
   const { visitor: ida, history } = await newVisitor(network.node('north').ready.url, 'ida');
   const { visitor: leo } = await newVisitor(network.node('south').ready.url, 'leo');
   const args = ['--admin', '--email', 'ida@example.org', '--password-stdin', '--data', network.folderOf('north')];
-  const { code, stderr } = await runToEnd('galaxy-node', ['user', 'create', ...args], { input: 'unused here\n' });
+  const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
+    input: 'unused here\n',
+  });
   expect(code, stderr).toBe(0);
   const library = await ida.api<History>('/api/libraries', { method: 'POST', json: { name: 'Genomes' } });
   await ida.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });

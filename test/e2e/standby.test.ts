@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
-import { BASEL, commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { endAllPrograms, runToEnd } from '../../bin/demo/processes.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { BASEL_INSTITUTION, DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { killAllPrograms, runProgramToExit } from '../../bin/demo/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually, pause } from '../../bin/demo/waits.js';
 import type { RunningEtcd } from '../support/etcd.js';
 import { startEtcd } from '../support/etcd.js';
@@ -21,15 +21,15 @@ let isLoaded = true;
 
 afterAll(async () => {
   isLoaded = false;
-  await endAllPrograms();
+  await killAllPrograms();
   await etcd?.stop();
   rmSync(folder, { recursive: true, force: true });
 });
 
 const command = (name: string, ...args: string[]) =>
-  commandJson('galaxy-coordinator', [...args, '--data', network.folderOf(name)]);
+  runJsonCommand('galaxy-coordinator', [...args, '--data', network.folderOf(name)]);
 const printed = async (name: string, word: string) =>
-  (await runToEnd('galaxy-coordinator', [word, '--data', network.folderOf(name)])).stdout;
+  (await runProgramToExit('galaxy-coordinator', [word, '--data', network.folderOf(name)])).stdout;
 const untilServing = (name: string, nodes: number) =>
   eventually(
     'the nodes register',
@@ -38,14 +38,14 @@ const untilServing = (name: string, nodes: number) =>
   );
 
 /** A sign-up ends with a redirect through the coordinator's own address, which would fail if that machine died just then. */
-class StayingVisitor extends Visitor {
+class StayingVisitor extends SimulatedUser {
   override open(path: string) {
     return super.open(path.startsWith('/') ? path : '/api/version');
   }
 }
 
-async function signUp(name: string, node: string): Promise<Visitor> {
-  const user = new Visitor(network.node(node).ready.url);
+async function signUp(name: string, node: string): Promise<SimulatedUser> {
+  const user = new SimulatedUser(network.node(node).ready.url);
   await user.signUp(`${name}@example.org`, name, PASSWORD);
   return user;
 }
@@ -55,7 +55,7 @@ itWith('etcd')(
   async () => {
     etcd = await startEtcd(folder);
     await network.startCoordinator(['--set', `etcd.endpoints=["${etcd.url}"]`]);
-    for (const [id, place] of Object.entries(PLACES)) {
+    for (const [id, place] of Object.entries(DEMO_INSTITUTIONS)) {
       await network.startNode(id, place);
       await network.join(id);
     }
@@ -70,7 +70,7 @@ itWith('etcd')(
 
     const [ada, ben] = [await signUp('ada', 'uppsala'), await signUp('ben', 'freiburg')];
     const failures: unknown[] = [];
-    const work = async (user: Visitor) => {
+    const work = async (user: SimulatedUser) => {
       const { id } = await user.currentHistory();
       let count = 0;
       for (; isLoaded; await pause(300)) {
@@ -93,7 +93,7 @@ itWith('etcd')(
     const keyPath = `/api/users/${(await ada.whoAmI()).id}/api_key`;
     const headers = { origin: ada.base };
     const revokedKey = await ada.api<string>(keyPath, { method: 'POST', headers });
-    await command('coordinator', 'revoke', PLACES.melbourne.name, '--reason', 'a test');
+    await command('coordinator', 'revoke', DEMO_INSTITUTIONS.melbourne.name, '--reason', 'a test');
     await ada.fetch(keyPath, { method: 'DELETE', headers });
     const goodKey = await ada.api<string>(keyPath, { method: 'POST', headers });
     await network.coordinator?.killGroup();
@@ -107,7 +107,7 @@ itWith('etcd')(
     expect(failures).toEqual([]);
     const { networkUrl } = await coordinatorStatus(network.folderOf('standby'));
     for (const name of signedUp) {
-      const user = new Visitor(networkUrl);
+      const user = new SimulatedUser(networkUrl);
       await user.signIn(name, PASSWORD);
       expect((await user.whoAmI()).username).toBe(name);
     }
@@ -115,15 +115,15 @@ itWith('etcd')(
       (await fetch(`${networkUrl}/api/histories`, { headers: { 'x-api-key': key } })).status;
     expect([await statusWith(revokedKey), await statusWith(goodKey)]).toEqual([401, 200]);
     expect((await command('standby', 'peers')).peers).toContainEqual(
-      expect.objectContaining({ name: PLACES.melbourne.name, state: 'revoked' }),
+      expect.objectContaining({ name: DEMO_INSTITUTIONS.melbourne.name, state: 'revoked' }),
     );
 
     await network.node('melbourne').program.killGroup();
-    const basel = await network.startNode('basel', BASEL);
-    await basel.command('join', String((await command('standby', 'invite', '--name', BASEL.name)).line));
+    const basel = await network.startNode('basel', BASEL_INSTITUTION);
+    await basel.command('join', String((await command('standby', 'invite', '--name', BASEL_INSTITUTION.name)).line));
     await network.node('uppsala').command('drain');
     expect((await command('standby', 'peers')).peers).toContainEqual(
-      expect.objectContaining({ name: PLACES.uppsala.name, state: 'drained' }),
+      expect.objectContaining({ name: DEMO_INSTITUTIONS.uppsala.name, state: 'drained' }),
     );
     expect(await statusWith(goodKey)).toBe(200);
   },

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { callControl } from '../../protocol/runtime/control.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, type StandAlone, startStandAlone } from '../support/stand-alone.js';
 import { revisionOf, ToolShed, wrapperOf } from '../support/tool-shed.js';
@@ -34,7 +34,7 @@ async function api<T>(key: string, path: string, body?: object): Promise<T> {
 
 /** Every command has the imitation as its first Tool Shed. */
 const tool = (...words: string[]) =>
-  runToEnd('galaxy-node', ['tool', ...words, '--data', folder, '--set', `tools.sheds=["${shed.url}"]`]);
+  runProgramToExit('galaxy-node', ['tool', ...words, '--data', folder, '--set', `tools.sheds=["${shed.url}"]`]);
 
 const workflowOf = (id: string, version: string) => ({
   workflow: {
@@ -54,7 +54,7 @@ beforeAll(async () => {
   }
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   await shed.stop();
   scratch.remove();
 });

@@ -9,9 +9,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import { type Answer, Visitor } from '../../bin/demo/visitor.js';
+import { type ApiClientResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
 
 interface Named {
@@ -29,8 +29,8 @@ const TABLE = 'chr1\t10\t20\tgene\nchr2\t30\t40\tother\n';
 const scratch = scratchFolder('galaxy-travel-');
 let site: Server;
 let network: DemoNetwork;
-let ada: Visitor;
-let bob: Visitor;
+let ada: SimulatedUser;
+let bob: SimulatedUser;
 let history: string;
 /** Where she is at home first, and where she goes. */
 let home: keyof typeof PLACES;
@@ -56,7 +56,7 @@ function lasting(value: unknown): unknown {
 }
 
 /** Status, type and what is in it, of whatever is at these paths. */
-async function read(visitor: Visitor, paths: readonly string[]): Promise<Record<string, unknown>> {
+async function read(visitor: SimulatedUser, paths: readonly string[]): Promise<Record<string, unknown>> {
   const seen: Record<string, unknown> = {};
   for (const path of paths) {
     const answer = await visitor.fetch(path, path.startsWith('/api/') ? {} : { headers: { accept: 'text/html' } });
@@ -66,7 +66,7 @@ async function read(visitor: Visitor, paths: readonly string[]): Promise<Record<
   return seen;
 }
 
-function contentOf({ headers, body, url }: Answer): unknown {
+function contentOf({ headers, body, url }: ApiClientResponse): unknown {
   const type = String(headers['content-type']);
   if (type.startsWith('application/json')) return lasting(JSON.parse(body.toString('utf8')));
   const text = body.toString('utf8');
@@ -170,7 +170,7 @@ const JOURNEYS: Record<string, Journey> = {
     async change() {
       await eventually('Bob and a visitor see it', async () => {
         const shared = await bob.api<Named[]>('/api/histories/shared_with_me');
-        const visited = await new Visitor(network.networkUrl).fetch(`/api/histories/${history}/contents`);
+        const visited = await new SimulatedUser(network.networkUrl).fetch(`/api/histories/${history}/contents`);
         return shared.some(({ id }) => id === history) && visited.status === 200;
       });
       await post(`/api/histories/${history}/unpublish`, {}, 'PUT');
@@ -330,12 +330,14 @@ beforeAll(async () => {
   home = (await servedBy()) === PLACES.north.name ? 'north' : 'south';
   accounts = await atHome();
   const args = ['--admin', '--email', 'ada@example.org', '--password-stdin', '--data', network.folderOf(home)];
-  const { code, stderr } = await runToEnd('galaxy-node', ['user', 'create', ...args], { input: 'unused here\n' });
+  const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
+    input: 'unused here\n',
+  });
   expect(code, stderr).toBe(0);
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   await new Promise((done) => site.close(done));
   scratch.remove();
 });
@@ -364,7 +366,7 @@ describe('through the network’s address', () => {
     const counts = await Promise.all(whole.map(async (path) => (await ada.api<unknown[]>(path)).length));
     const written: string[] = [];
     /** Done, or told to come back. */
-    const orLater = (answer: Answer) => {
+    const orLater = (answer: ApiClientResponse) => {
       if (answer.status === 200) return true;
       expect([answer.status, answer.headers['retry-after']]).toEqual([503, expect.any(String)]);
       return false;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { eventually, passwordOf } from '../support/stand-alone.js';
 import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
 import { mixedNetwork } from '../support/upgrade/mixed-network.js';
@@ -15,7 +15,7 @@ const WORKFLOW = {
 };
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -69,7 +69,9 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
       ]);
       const admin = ['user', 'create', '--admin', '--email', 'ada@example.org', '--password-stdin'];
       const options = { packageFolder: builtRelease('0.2.0'), input: `${passwordOf('ada')}\n` };
-      expect(await runToEnd('galaxy-node', [...admin, '--data', network.folderOf('uppsala')], options)).toMatchObject({
+      expect(
+        await runProgramToExit('galaxy-node', [...admin, '--data', network.folderOf('uppsala')], options),
+      ).toMatchObject({
         code: 0,
       });
 

@@ -5,11 +5,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commandJson, PLACES } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, runJsonCommand } from '../../bin/demo/network.js';
 import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { folderHash } from '../support/folder-hash.js';
-import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, startArguments } from '../support/stand-alone.js';
 import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
@@ -29,7 +29,7 @@ const WORKFLOW = {
 };
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -37,7 +37,7 @@ const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.
 
 async function expectOldRefuses(program: 'galaxy-node' | 'galaxy-coordinator', folder: string): Promise<void> {
   const before = folderHash(folder);
-  const { code, stderr } = await runToEnd(program, ['start', '--data', folder], {
+  const { code, stderr } = await runProgramToExit(program, ['start', '--data', folder], {
     packageFolder: builtRelease('0.1.0'),
   });
   expect(code).toBe(1);
@@ -71,7 +71,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     await bothWork('before');
   });
 
-  afterAll(() => endAllPrograms());
+  afterAll(() => killAllPrograms());
 
   it('commands of this version leave the folder of a running older process as it is', async () => {
     const [checked, version] = await Promise.all([
@@ -106,7 +106,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     expect(status.network).toMatchObject({ coordinatorVersion: '0.1.0', isBehind: false });
     expect(status.text.join('\n')).toContain(`The coordinator is behind: it runs 0.1.0, and this node runs ${NOW}.`);
     expect(await text('coordinator', 'peers')).toContain(
-      `The coordinator (0.1.0) is behind: ${PLACES.uppsala.name} (${NOW})`,
+      `The coordinator (0.1.0) is behind: ${DEMO_INSTITUTIONS.uppsala.name} (${NOW})`,
     );
   });
 
@@ -115,11 +115,11 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     await start('coordinator', 'new');
     const { peers } = await listing();
     expect(Object.fromEntries(peers.map(({ name, version, isBehind }) => [name, [version, isBehind]]))).toEqual({
-      [PLACES.uppsala.name]: [NOW, false],
-      [PLACES.freiburg.name]: ['0.1.0', true],
+      [DEMO_INSTITUTIONS.uppsala.name]: [NOW, false],
+      [DEMO_INSTITUTIONS.freiburg.name]: ['0.1.0', true],
     });
     expect(await text('coordinator', 'peers')).toContain(
-      `Behind the coordinator (${NOW}): ${PLACES.freiburg.name} (0.1.0)`,
+      `Behind the coordinator (${NOW}): ${DEMO_INSTITUTIONS.freiburg.name} (0.1.0)`,
     );
     await Promise.all([ada.expectSignIn(), bea.expectSignIn()]);
   });
@@ -186,7 +186,7 @@ describeWithHistory('a stand-alone node of version 0.1.0 (needs its commit in th
     await node.program.stop();
 
     for (const to of [2, 1]) {
-      expect(await commandJson('galaxy-node', ['upgrade', '--undo', '--data', folder])).toMatchObject({ to });
+      expect(await runJsonCommand('galaxy-node', ['upgrade', '--undo', '--data', folder])).toMatchObject({ to });
     }
     node = await startAlone(folder, user, builtRelease('0.1.0'));
     await user.work('back');
@@ -211,7 +211,7 @@ describe('a stored folder of version 0.1.0', () => {
     const nodeFlags = ['--import', `data:text/javascript,${encodeURIComponent(killer)}`];
     const killed = await runProgram('galaxy-node', ['upgrade', '--data', folder], { nodeFlags }).exited;
     expect(killed.signal).toBe('SIGKILL');
-    const clean = () => commandJson('galaxy-node', ['upgrade', '--clean', '--data', folder]);
+    const clean = () => runJsonCommand('galaxy-node', ['upgrade', '--clean', '--data', folder]);
     await expect(clean()).rejects.toMatchObject({ code: 'upgrade/unfinished' });
 
     const node = await startAlone(folder, undefined);
@@ -225,9 +225,13 @@ describe('a stored folder of version 0.1.0', () => {
 
   itWith('script')('--version is the number alone for a script, and says more on a terminal', async () => {
     const environment = { GALAXY_NODE_DATA_FOLDER: folder };
-    expect(await runToEnd('galaxy-node', ['--version'], { environment })).toEqual({ code: 0, stdout: NOW, stderr: '' });
+    expect(await runProgramToExit('galaxy-node', ['--version'], { environment })).toEqual({
+      code: 0,
+      stdout: NOW,
+      stderr: '',
+    });
     const launcher = ['sh', '-c', 'exec script -qec "$(printf "\'%s\' " "$@")" /dev/null', 'sh'];
-    const { code, stdout } = await runToEnd('galaxy-node', ['--version'], { environment, launcher });
+    const { code, stdout } = await runProgramToExit('galaxy-node', ['--version'], { environment, launcher });
     expect([code, stdout.split('\n')[0]]).toEqual([0, NOW]);
     expect(stdout).toContain(`The running node has version ${NOW}.`);
   });

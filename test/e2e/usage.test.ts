@@ -1,11 +1,11 @@
 /** `query` and `report` on real programs: a node alone, then a network in which a user moves and processes are killed. */
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { rowsIn } from '../fixtures/protocol/ops/usage/world.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-usage-');
@@ -13,15 +13,15 @@ const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0 },
   nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'jobs.handlers=1'],
 });
-const UPPSALA = { ...PLACES.uppsala, address: '127.0.45.11' };
-const FREIBURG = { ...PLACES.freiburg, address: '127.0.45.12' };
+const UPPSALA = { ...DEMO_INSTITUTIONS.uppsala, address: '127.0.45.11' };
+const FREIBURG = { ...DEMO_INSTITUTIONS.freiburg, address: '127.0.45.12' };
 const coordinator = network.folderOf('coordinator');
 const JOBS = 'SELECT tool, node, state, bytes_in, bytes_out, in_workflow FROM jobs ORDER BY submitted_at';
 const ALONE = [
   ['__DATA_FETCH__', UPPSALA.name, 'ok', 0, 4, false],
   ['cat1', UPPSALA.name, 'ok', 4, 4, true],
 ];
-let ada: { visitor: Visitor; history: string };
+let ada: { visitor: SimulatedUser; history: string };
 
 /** What the command does, without its two processes. */
 async function rowsAt(folder: string, sql: string) {
@@ -35,7 +35,7 @@ const finished = (count: number) =>
   });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -80,7 +80,7 @@ describe('the usage tables', () => {
     });
     await visitor.paste(history, 'hello\n');
     await network.coordinator?.killGroup();
-    const stopped = await commandJson('galaxy-coordinator', ['query', 'SELECT 1', '--data', coordinator]);
+    const stopped = await runJsonCommand('galaxy-coordinator', ['query', 'SELECT 1', '--data', coordinator]);
     expect(stopped.lacking).toContain('The coordinator is stopped');
     await Promise.all([network.startCoordinator(), finished(3)]);
     const moved = ['__DATA_FETCH__', FREIBURG.name, 'ok', 0, 6, false];
@@ -94,8 +94,8 @@ describe('the usage tables', () => {
 
   it('answer beside a stopped coordinator, within the time and the memory that are allowed', async () => {
     await network.coordinator?.stop();
-    await endAllPrograms();
-    const run = (...args: string[]) => runToEnd('galaxy-coordinator', [...args, '--data', coordinator]);
+    await killAllPrograms();
+    const run = (...args: string[]) => runProgramToExit('galaxy-coordinator', [...args, '--data', coordinator]);
     const [report, csv, slow, big] = await Promise.all([
       run('report', 'nodes'),
       run('query', "SELECT '=' || count(*) AS n FROM jobs", '--csv'),

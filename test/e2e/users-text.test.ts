@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
-import { originalText } from '../../node/formats/markup/inert-text.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { unescapeActiveMarkup } from '../../node/formats/markup/inert-text.js';
 import { TestBrowser } from '../support/chromium.js';
 import { cell, type MarkedPage, marker, markTexts, publishPage, type Viewer } from '../support/marked-texts.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
@@ -15,7 +15,7 @@ const USERNAMES = { author: 'ada', administrator: 'grace' };
 const it = itWith('chromium');
 const scratch = scratchFolder();
 let url: string;
-let ada: Visitor;
+let ada: SimulatedUser;
 let history: string;
 let pages: MarkedPage[];
 
@@ -26,13 +26,13 @@ beforeAll(async () => {
   ({ visitor: ada, history } = await newVisitor(url, 'ada'));
   const { visitor: grace } = await newVisitor(url, 'grace');
   const admin = ['user', 'create', '--email', 'grace@example.org', '--admin', '--password-stdin', '--data', folder];
-  expect((await runToEnd('galaxy-node', admin, { input: `${passwordOf('grace')}\n` })).code).toBe(0);
+  expect((await runProgramToExit('galaxy-node', admin, { input: `${passwordOf('grace')}\n` })).code).toBe(0);
   await grace.signIn('grace', passwordOf('grace'));
   await eventually('the visualisations are there', async () => (await ada.api<unknown[]>('/api/plugins')).length > 0);
   pages = await markTexts(ada, grace);
 });
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -57,7 +57,7 @@ async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
         const response = await route.fetch();
         if (!response.headers()['content-type']?.includes('json')) return route.fulfill({ response });
         const json = JSON.parse(await response.text(), (_, value) =>
-          typeof value === 'string' ? originalText(value) : value,
+          typeof value === 'string' ? unescapeActiveMarkup(value) : value,
         );
         return route.fulfill({ response, json });
       },

@@ -5,7 +5,7 @@ import type { FrameLocator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
@@ -71,7 +71,7 @@ beforeAll(async () => {
 afterAll(async () => {
   // IGV asks its makers' servers for genomes, which the policy prevents when the history has the sequence.
   await browser?.close(/^connect-src https:.* in .*\/igv\/show/);
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

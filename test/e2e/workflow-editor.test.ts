@@ -4,9 +4,9 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
@@ -14,7 +14,7 @@ const it = itWith('chromium');
 const scratch = scratchFolder();
 let url: string;
 let browser: TestBrowser;
-let ada: Visitor;
+let ada: SimulatedUser;
 
 const output = (step: number, name = 'output') => browser.page.locator(`#node-${step}-output-${name}`);
 const input = (step: number, name: string) => browser.page.locator(`#node-${step}-input-${name}`);
@@ -64,7 +64,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await browser?.close();
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 

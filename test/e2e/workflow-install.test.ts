@@ -6,8 +6,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
-import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
 import { ToolShed, wrapperOf } from '../support/tool-shed.js';
 
@@ -57,7 +57,7 @@ const FILES = {
 };
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
@@ -65,10 +65,11 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
   let shed: ToolShed;
   let revision: string;
   let url: string;
-  let anna: Visitor;
+  let anna: SimulatedUser;
 
   const settings = () => ['--set', `tools.sheds=["${shed.url}"]`, '--set', `tools.condaChannels=["${at('channel')}"]`];
-  const command = (...words: string[]) => runToEnd('galaxy-node', [...words, '--data', at('node'), ...settings()]);
+  const command = (...words: string[]) =>
+    runProgramToExit('galaxy-node', [...words, '--data', at('node'), ...settings()]);
   const toolId = (tool: string) => `${shed.host}/repos/ada/text/${tool}/1`;
 
   async function postAsAdmin(path: string, json: object): Promise<unknown> {

@@ -6,14 +6,14 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
-import { planInputs } from '../../bin/node-commands/workflow/inputs.js';
-import { runWorkflow, type Telling, type WorkflowRun } from '../../bin/node-commands/workflow/run.js';
-import { disk } from '../../bin/node-commands/workflow-commands.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { planWorkflowInputs } from '../../bin/node-commands/workflow/inputs.js';
+import { runWorkflow, type WorkflowRunReporter, type WorkflowRunResult } from '../../bin/node-commands/workflow/run.js';
+import { localInputFileSystem } from '../../bin/node-commands/workflow-commands.js';
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
 
@@ -40,7 +40,7 @@ const KINDS: [name: string, programs: string[], inputs: string[]][] = [
 const scratch = scratchFolder();
 const folder = join(scratch.path, 'node');
 let url: string;
-let visitor: Visitor;
+let visitor: SimulatedUser;
 
 beforeAll(async () => {
   ({ url } = await startStandAlone({ folder, listen: '127.0.3.31' }));
@@ -48,16 +48,16 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 });
 
-const quiet: Telling = { say: () => {}, bar: () => ({ update: () => {}, end: () => {} }) };
+const quiet: WorkflowRunReporter = { say: () => {}, bar: () => ({ update: () => {}, end: () => {} }) };
 
-async function run(name: string, given: string[], output: string): Promise<WorkflowRun> {
+async function run(name: string, given: string[], output: string): Promise<WorkflowRunResult> {
   const file = readdirSync(WORKFLOWS).find((one) => one.startsWith(`${name}.`)) ?? name;
   const definition = readWorkflow(readFileSync(join(WORKFLOWS, file), 'utf8'));
-  const inputs = planInputs(definition, given, disk);
+  const inputs = planWorkflowInputs(definition, given, localInputFileSystem);
   const wish = { definition, inputs, output, user: undefined, history: undefined };
   return runWorkflow(folder, wish, quiet, AbortSignal.timeout(PROCESS_HANG_MS));
 }
@@ -83,7 +83,7 @@ describe.concurrent('a workflow of the training kind writes what it must', () =>
 describe('galaxy-node workflow', () => {
   const file = join(WORKFLOWS, 'parameters.gxwf.yml');
   const table = `table=${data('table.tabular')}`;
-  const command = (...args: string[]) => runToEnd('galaxy-node', ['workflow', ...args, '--data', folder]);
+  const command = (...args: string[]) => runProgramToExit('galaxy-node', ['workflow', ...args, '--data', folder]);
   const written = (name: string, text: string): string => {
     writeFileSync(join(scratch.path, name), text);
     return join(scratch.path, name);
@@ -96,7 +96,7 @@ describe('galaxy-node workflow', () => {
     for (const output of ['first', 'second']) {
       const args = ['--input', table, '--input', 'lines=2', '--output', join(scratch.path, output), '--json'];
       const { code, stdout } = await command('run', file, ...args);
-      const result = JSON.parse(stdout) as WorkflowRun;
+      const result = JSON.parse(stdout) as WorkflowRunResult;
       expect({ code, ok: result.ok }).toEqual({ code: 0, ok: true });
       expect(result.outputs).toMatchObject([
         { output: 'selected', file: join(scratch.path, output, 'selected.tabular') },
@@ -122,7 +122,7 @@ describe('galaxy-node workflow', () => {
     });
     const inputs = '{bed_tabix.gz: File, gff_tabix.gz: File, juicer_medium_tabix.gz: collection}';
     const workflow = written('typed.yml', `class: GalaxyWorkflow\nlabel: typed\ninputs: ${inputs}\nsteps: {}\n`);
-    const { history } = JSON.parse((await command('run', workflow, ...args, '--json')).stdout) as WorkflowRun;
+    const { history } = JSON.parse((await command('run', workflow, ...args, '--json')).stdout) as WorkflowRunResult;
     const datasets = await visitor.api<{ id: string; extension?: string }[]>(`/api/histories/${history}/contents`);
     for (const [type, row] of Object.entries(rows)) {
       const id = datasets.find(({ extension }) => extension === type)?.id;

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RequestFailed, Visitor } from '../../bin/demo/visitor.js';
+import type { RequestFailed, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually, newVisitor, type StandAlone, startStandAlone } from '../support/stand-alone.js';
 
 const OUT = '<outputs><data name="out" format="txt"/></outputs>';
@@ -55,7 +55,7 @@ interface Run {
 
 let folder: string;
 let node: StandAlone;
-let anna: Visitor;
+let anna: SimulatedUser;
 let history: string;
 
 beforeAll(async () => {

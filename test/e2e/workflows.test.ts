@@ -3,14 +3,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually, newVisitor, type StandAlone, startStandAlone } from '../support/stand-alone.js';
 
 const STEPS = 12;
 
 let folder: string;
 let node: StandAlone;
-let anna: Visitor;
+let anna: SimulatedUser;
 let history: string;
 
 beforeAll(async () => {

@@ -26,7 +26,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { differencesFromLock, nameOf, RUNTIME } from '../support/install/lock.js';
 import { fromFolder, startRegistry } from '../support/install/registry.js';
-import { type Ready, scratchFolder } from '../support/processes.js';
+import { type ProgramReadyInfo, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { DESCRIBERS, missingFrom, RELEASES, readRecord } from '../support/releases/interface.js';
 import { eventually } from '../support/stand-alone.js';
@@ -171,7 +171,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
   });
 
   it('runs the example of docs/reference/embedding.md', async () => {
-    const [, example = ''] = /```js\n(.*?)```/s.exec(readFileSync(installed('docs/reference/embedding.md'), 'utf8')) ?? [];
+    const [, example = ''] =
+      /```js\n(.*?)```/s.exec(readFileSync(installed('docs/reference/embedding.md'), 'utf8')) ?? [];
     writeFileSync(at('prefix/lib/example.mjs'), example);
     // As a user who cannot write into the package, where a later test expects no web client.
     mkdirSync(at('embedder'));
@@ -239,7 +240,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const ended = once(child, 'exit');
     onTestFinished(() => void child.kill('SIGKILL'));
     const [line] = await Promise.race([once(createInterface({ input: child.stdout }), 'line'), ended]);
-    const { url, pid } = JSON.parse(String(line)) as Ready;
+    const { url, pid } = JSON.parse(String(line)) as ProgramReadyInfo;
     const [uid, gid] = (account('galaxy-node') ?? '').split(':');
     const status = readFileSync(`/proc/${pid}/status`, 'utf8');
     expect(status).toMatch(new RegExp(`^Uid:(\\t${uid}){4}\\nGid:(\\t${gid}){4}\\n.*\\nGroups:\\t${gid} $`, 'm'));

@@ -4,9 +4,9 @@
  */
 
 import type { JsonValue } from '../../protocol/account/entry.js';
-import { KINDS, type RecordKind } from '../../protocol/account/kinds.js';
-import { isUnable } from '../../protocol/account/outcome-rank.js';
-import { type AccountView, contentOf, hidOf } from '../../protocol/account/records.js';
+import { RECORD_KIND_DEFINITIONS, type RecordKind } from '../../protocol/account/kinds.js';
+import { wasUnableToRun } from '../../protocol/account/outcome-rank.js';
+import { type AccountView, getDatasetContent, getHistoryItemNumber } from '../../protocol/account/records.js';
 import { canonicalJson } from '../../protocol/log/canonical.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { blobOf } from './executor.js';
@@ -60,7 +60,7 @@ export async function nothingIsLost(world: World, user: User): Promise<void> {
   for (const [id, { name: called, text }] of memory.uploads) {
     const record = view.get('dataset', id);
     if (record === undefined) throw lost(`the dataset ${called}`);
-    const content = contentOf(view, record);
+    const content = getDatasetContent(view, record);
     if (content === undefined) throw lost(`the content of ${called}: its job has no outcome`);
     if (content.state !== 'ok') throw lost(`the content of ${called}: it is ${content.state} (${content.info})`);
     // Until the next scrub its home takes a damaged file for whole. The watch knows that a whole one exists.
@@ -103,8 +103,8 @@ export async function jobsEndOnce(world: World, user: User): Promise<void> {
 }
 
 /** `unable`: the bytes were not to be had. */
-export function endOf(outcome: Parameters<typeof isUnable>[0] & { state: string }): string {
-  return isUnable(outcome) ? 'unable' : outcome.state;
+export function endOf(outcome: Parameters<typeof wasUnableToRun>[0] & { state: string }): string {
+  return wasUnableToRun(outcome) ? 'unable' : outcome.state;
 }
 
 /** A job that was cancelled at one node may have ended well at another, and the good result then stays. */
@@ -121,12 +121,12 @@ export async function numbersAreUnique(world: World, user: User): Promise<void> 
     const { datasets, collections } = view.items(id);
     const taken = new Map<number, string>();
     for (const item of [...datasets, ...collections]) {
-      const other = taken.get(hidOf(item));
+      const other = taken.get(getHistoryItemNumber(item));
       if (other !== undefined) {
-        const what = `${other} and ${item.name} of ${name} are both ${hidOf(item)} in ${called}`;
+        const what = `${other} and ${item.name} of ${name} are both ${getHistoryItemNumber(item)} in ${called}`;
         throw new Broken('no two items share a number', what, [home.name]);
       }
-      taken.set(hidOf(item), item.name);
+      taken.set(getHistoryItemNumber(item), item.name);
     }
   }
 }
@@ -171,7 +171,7 @@ export async function viewsAreEqual(world: World, user: User): Promise<void> {
 
 function textOf(view: AccountView): Map<string, string> {
   const all = new Map<string, string>();
-  for (const kind of Object.keys(KINDS) as RecordKind[]) {
+  for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
     for (const { applied: _local, ...record } of view.list(kind)) {
       all.set(`${kind} ${record.id}`, canonicalJson(record as unknown as JsonValue));
     }

@@ -1,6 +1,6 @@
 /** A scripted network of three nodes whose tools and genomes differ, with a user at the first. */
 import { expect, onTestFinished, vi } from 'vitest';
-import { historyOf, playScript, type Scene, type Script } from './mends/scene.js';
+import { historyOf, playScript, type Scene, type Script } from './mutations/scene.js';
 import { referenceDisk } from './reference-disk.js';
 import { parseOutput } from './tools.js';
 

@@ -1,9 +1,15 @@
 /** Runs the jobs of a simulated node. Uploads use the real code (node/jobs/upload/fetch-run.ts), and tools.ts interprets tools. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
-import { type Executor, type RunEvents, type RunResult, type RunSpec, runPaths } from '../../node/jobs/run-spec.js';
-import { runFetch } from '../../node/jobs/upload/fetch-run.js';
-import { encodeManifest, manifestId } from '../../protocol/blobs/manifest.js';
+import {
+  getRunFolderPaths,
+  type JobExecutor,
+  type RunEvents,
+  type RunResult,
+  type RunSpec,
+} from '../../node/jobs/run-spec.js';
+import { runUploadJob } from '../../node/jobs/upload/fetch-run.js';
+import { computeBlobId, encodeManifest } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Chance } from './chance.js';
@@ -15,7 +21,7 @@ export const BROKEN_PROGRAM = 127;
 
 type Made = Pick<RunResult, 'state' | 'outputs'> & Partial<RunResult>;
 
-export class SimExecutor implements Executor {
+export class SimExecutor implements JobExecutor {
   private readonly running = new Map<string, { end: (state: 'stopped') => void }>();
   private readonly listeners = new Set<() => void>();
 
@@ -67,10 +73,10 @@ export class SimExecutor implements Executor {
 
   private async make(spec: RunSpec): Promise<Made> {
     const { folder, work } = spec;
-    mkdirSync(runPaths(folder).outputs, { recursive: true });
+    mkdirSync(getRunFolderPaths(folder).outputs, { recursive: true });
     if (work.kind === 'fetch') {
       const deps = { datatypes, clock: this.deps.clock, indexed: async <T>(result: T) => result, tell: () => {} };
-      return runFetch(deps, spec, work, new AbortController().signal);
+      return runUploadJob(deps, spec, work, new AbortController().signal);
     }
     const { exitCode, text, message } = this.execute(work.command.script);
     const state: 'ok' | 'error' = exitCode === 0 ? 'ok' : 'error';
@@ -99,5 +105,5 @@ export class SimExecutor implements Executor {
 /** The id that a text of one chunk has as a blob. */
 export function blobOf(text: string): string {
   const bytes = Buffer.from(text);
-  return manifestId(encodeManifest(bytes.length, blake3(bytes)));
+  return computeBlobId(encodeManifest(bytes.length, blake3(bytes)));
 }

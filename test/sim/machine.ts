@@ -17,15 +17,15 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
-import type { Hasher } from '../../node/accounts/auth/passwords.js';
-import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import type { PasswordHasher } from '../../node/accounts/auth/passwords.js';
+import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import { type Disk, systemDisk } from '../../protocol/blobs/disk.js';
-import { below } from '../../protocol/log/namespaces.js';
+import { type DiskOperations, systemDisk } from '../../protocol/blobs/disk.js';
+import { keyRangeUnder } from '../../protocol/log/namespaces.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
-import { type Store, type StoreOp, type Stores, storeErrors } from '../../protocol/runtime/store/store.js';
+import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
+import { type Store, type StoreFactory, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
 import { ForgetfulDisk } from '../support/forgetful-disk.js';
 import { MemoryStore, Rows } from '../support/memory-store.js';
 import type { Chance } from './chance.js';
@@ -131,12 +131,12 @@ export abstract class Machine {
   }
 
   hasRowsBelow(ns: string, parent: string): boolean {
-    return this.rows.range(ns, below(parent)).length > 0;
+    return this.rows.range(ns, keyRangeUnder(parent)).length > 0;
   }
 
   /** As a file, or as the row from which the next start makes one. */
   hasBlob(blob: string): boolean {
-    return this.hasFile(blob) || this.hasRow(BYTES_NAMESPACE, blob);
+    return this.hasFile(blob) || this.hasRow(BLOB_CONTENT_NAMESPACE, blob);
   }
 
   hasFile(blob: string): boolean {
@@ -150,7 +150,7 @@ export abstract class Machine {
     const paths = existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : [];
     const names = new Set(paths.map((path) => basename(path)));
     const hasRow = (ns: string, key: string) => rows.get(ns, key) !== undefined;
-    return { hasRow, hasBlob: (blob) => names.has(blob) || hasRow(BYTES_NAMESPACE, blob) };
+    return { hasRow, hasBlob: (blob) => names.has(blob) || hasRow(BLOB_CONTENT_NAMESPACE, blob) };
   }
 
   readBlob(blob: string): Buffer | undefined {
@@ -245,10 +245,10 @@ export abstract class Machine {
     clock: Clock;
     random: Chance;
     logger: Logger;
-    createHost: CreateHost;
-    stores: Stores;
+    createHost: P2pHostFactory;
+    stores: StoreFactory;
     openBlobs: typeof openBlobStore;
-    hasher: Hasher;
+    hasher: PasswordHasher;
   } {
     const { network, trace } = this.world;
     return {
@@ -265,7 +265,7 @@ export abstract class Machine {
     };
   }
 
-  private blobDisk(process: Process): Disk {
+  private blobDisk(process: Process): DiskOperations {
     const orDie = async (work: () => Promise<void>) => {
       if (process.isGone) return new Promise<void>(() => {});
       if (!this.diesAtWrite) return work();
@@ -296,7 +296,7 @@ export abstract class Machine {
     return new Promise(() => {});
   }
 
-  private stores(process: Process): Stores {
+  private stores(process: Process): StoreFactory {
     const { rows } = this;
     let open: Store | undefined;
     return {

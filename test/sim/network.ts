@@ -5,10 +5,16 @@
  */
 
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
-import type { Gate, GossipVerdict, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
+import type {
+  ConnectionGate,
+  GossipValidationResult,
+  Host,
+  StreamHandler,
+  StreamLimits,
+} from '../../protocol/runtime/p2p/host.js';
 import { hostErrors } from '../../protocol/runtime/p2p/host-errors.js';
-import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 import type { Chance } from './chance.js';
 import { SimStream, type Word } from './stream.js';
 
@@ -53,7 +59,7 @@ export class SimNetwork {
   ) {}
 
   /** For the runtime of a process on this machine. `alive` ends with the process, and its machine may say so for it. */
-  hosts(machine: string, alive: AbortSignal, isTold: () => boolean): CreateHost {
+  hosts(machine: string, alive: AbortSignal, isTold: () => boolean): P2pHostFactory {
     return async ({ key, gate, clock }, { announce, listen }) => {
       const host = new SimHost(this, machine, clock, key.peerId, gate, { announce, listen });
       alive.addEventListener('abort', () => host.die(isTold()), { once: true });
@@ -268,7 +274,10 @@ export class SimHost implements Host {
   private readonly listeners = new Set<(event: { peer: string; connected: boolean }) => void>();
   private readonly topics = new Map<
     string,
-    { validate: (from: string, bytes: Uint8Array) => GossipVerdict; deliver: (from: string, bytes: Uint8Array) => void }
+    {
+      validate: (from: string, bytes: Uint8Array) => GossipValidationResult;
+      deliver: (from: string, bytes: Uint8Array) => void;
+    }
   >();
   /** As far as anybody has told: for a dial without addresses. */
   private readonly known = new Map<string, string[]>();
@@ -282,7 +291,7 @@ export class SimHost implements Host {
     readonly machine: string,
     readonly clock: Clock,
     readonly peerId: string,
-    private readonly gate: Gate,
+    private readonly gate: ConnectionGate,
     { announce, listen }: { announce: readonly string[]; listen: readonly string[] },
   ) {
     const given =
@@ -329,7 +338,7 @@ export class SimHost implements Host {
       dial = this.dial(peer, addresses).finally(() => this.dialling.delete(peer));
       this.dialling.set(peer, dial);
     }
-    return orAborted(dial, signal, () => unreachable(peer, signal));
+    return raceWithAbortSignal(dial, signal, () => unreachable(peer, signal));
   }
 
   private async dial(peer: string, addresses: readonly string[]): Promise<void> {
@@ -442,7 +451,7 @@ export class SimHost implements Host {
       lost();
     });
     try {
-      const said = await orAborted(answer, signal);
+      const said = await raceWithAbortSignal(answer, signal);
       lost = () => {};
       if (said === 'not-supported') throw hostErrors('not-supported', { peer, protocol });
       if (said === 'too-many') throw new Error('too many streams');
@@ -493,7 +502,7 @@ export class SimHost implements Host {
 
   subscribe(
     topic: string,
-    validate: (from: string, bytes: Uint8Array) => GossipVerdict,
+    validate: (from: string, bytes: Uint8Array) => GossipValidationResult,
     deliver: (from: string, bytes: Uint8Array) => void,
   ): void {
     if (this.topics.has(topic)) throw new Error(`already subscribed to ${topic}`);
@@ -517,14 +526,14 @@ export class SimHost implements Host {
   }
 
   async provide(key: string, signal: AbortSignal): Promise<void> {
-    await orAborted(this.wait(this.network.delay() * 2), signal);
+    await raceWithAbortSignal(this.wait(this.network.delay() * 2), signal);
     const of = this.network.providers.get(key) ?? new Map<string, string[]>();
     of.set(this.peerId, this.addresses());
     this.network.providers.set(key, of);
   }
 
   async *findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }> {
-    await orAborted(this.wait(this.network.delay() * 2), signal);
+    await raceWithAbortSignal(this.wait(this.network.delay() * 2), signal);
     if (!this.connections.size) return;
     for (const [peer, addresses] of this.network.providers.get(key) ?? []) yield { peer, addresses };
   }

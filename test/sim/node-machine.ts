@@ -3,11 +3,11 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
-import type { DoorsDeps } from '../../node/app/http.js';
+import type { NodeHttpServerDeps } from '../../node/app/http.js';
 import { NODE_NAMESPACE } from '../../node/namespaces.js';
-import { createNode, type Entries, type GalaxyNode, type NodeParts } from '../../node/node.js';
+import { createNode, type EmbeddedNodeServices, type GalaxyNode, type NodeAdapterFactories } from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
-import { BUNDLED_TOOLS } from '../../node/toolbox/toolbox.js';
+import { BUNDLED_TOOLS_FOLDER } from '../../node/toolbox/toolbox.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -63,9 +63,9 @@ export class NodeMachine extends Machine {
   /** When set, every run that starts here takes so long. */
   runMs: number | undefined;
   /** When set, the node has these doors in place of none. */
-  createDoors: Entries['createDoors'] | undefined;
+  createDoors: NodeAdapterFactories['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
-  private built: DoorsDeps | undefined;
+  private built: NodeHttpServerDeps | undefined;
   private commands: Record<string, ControlHandler> = {};
   /** The program ends by itself: drained, or with a problem that an operator has to see. */
   onEnd: (problem: Error | undefined) => void = () => {};
@@ -108,13 +108,13 @@ export class NodeMachine extends Machine {
   }
 
   /** What the running node is made of. Throws when there is none. */
-  get parts(): NodeParts {
+  get parts(): EmbeddedNodeServices {
     if (this.node === undefined) throw new Gone(`${this.name} does not run`);
     return this.node.parts;
   }
 
   /** Everything that the running node gives to its API, which is more than `parts`. */
-  get services(): DoorsDeps {
+  get services(): NodeHttpServerDeps {
     if (this.built === undefined) throw new Gone(`${this.name} does not run`);
     return this.built;
   }
@@ -153,12 +153,12 @@ export class NodeMachine extends Machine {
       'network.listen': [`/ip4/${this.address}/tcp/0`],
       'storage.minFreeBytes': 0,
       'storage.capacityBytes': 2 ** 40,
-      'tools.folders': [join(BUNDLED_TOOLS, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')],
+      'tools.folders': [join(BUNDLED_TOOLS_FOLDER, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')],
       'network.onTerminate': 'away',
       passwordHashing: CHEAP_HASHING,
       ...this.options,
     };
-    const entries: Entries = {
+    const entries: NodeAdapterFactories = {
       createDoors: async () => ({
         start: async () => ({ url: `http://${options.listen}`, host: this.address, port: 8080 }),
         stop: async () => {
@@ -229,7 +229,7 @@ export class NodeMachine extends Machine {
   }
 
   /** What a user of this node sees of its work. */
-  ask<T>(work: (parts: NodeParts) => Promise<T>): Promise<T> {
+  ask<T>(work: (parts: EmbeddedNodeServices) => Promise<T>): Promise<T> {
     const { process } = this;
     if (process === undefined || !this.isServing) return Promise.reject(new Gone(`${this.name} does not serve`));
     return process.answer(work(this.parts)).catch((error: unknown) => {

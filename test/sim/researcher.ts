@@ -1,6 +1,6 @@
 /** A user of a random world. She also has an API key, and her requests wait for a second holder as the API's do. */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
-import { nodeNumberOf } from '../../protocol/wire/ids.js';
+import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import type { Chance } from './chance.js';
 import { Broken, homeOf } from './checks.js';
 import { blobOf } from './executor.js';
@@ -108,7 +108,7 @@ export class Researcher extends User {
     const { coordinator, nodes } = this.world;
     const maker = coordinator.parts.registry
       .list()
-      .find(({ record }) => record.nodeNumber === nodeNumberOf(id))?.record;
+      .find(({ record }) => record.nodeNumber === getNodeNumberFromId(id))?.record;
     if (maker?.state === 'revoked' || maker?.state === 'drained') return false;
     if (nodes.some(({ key }) => key.peerId === maker?.peerId)) return false;
     // An id begins with its time, so this one is older than the world.

@@ -8,9 +8,9 @@ import { createWriteStream, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { MENDS, type Mend } from './mends/mends.js';
-import { describeFinding, prove, proveAll } from './mends/proof.js';
-import { takeOut } from './mends/take-out.js';
+import { takeOut } from './mutations/apply-mutation.js';
+import { MENDS, type Mend } from './mutations/mutations.js';
+import { describeFinding, prove, proveAll } from './mutations/proof.js';
 import type { Report } from './simulation.js';
 
 interface Options {

@@ -2,7 +2,7 @@
  * A run: people work, faults happen, then everything is mended, the network gets time to settle, and all promises are looked
  * at; and again. Everything that happens is drawn from the seed.
  */
-import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { MASTER_KEY } from './activities/rights.js';
 import { Chance } from './chance.js';
 import { Broken, damageIsHealed, everythingIsSafe } from './checks.js';

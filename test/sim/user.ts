@@ -4,11 +4,11 @@
  * a page still open she goes on where she was.
  */
 
-import { toolContext } from '../../node/jobs/submit/tool-context.js';
+import { createToolContext } from '../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../node/jobs/submit/tool-run.js';
-import type { NodeParts } from '../../node/node.js';
-import { contentOf } from '../../protocol/account/records.js';
-import { entryKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
+import type { EmbeddedNodeServices } from '../../node/node.js';
+import { getDatasetContent } from '../../protocol/account/records.js';
+import { getEntryStoreKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
@@ -45,7 +45,7 @@ export interface Memory {
   ends: Map<string, string>;
 }
 
-export type Work<T> = (parts: NodeParts, account: string, node: NodeMachine) => Promise<T>;
+export type Work<T> = (parts: EmbeddedNodeServices, account: string, node: NodeMachine) => Promise<T>;
 
 export const PASSWORD = 'correct horse';
 /** She gives up a thing that does not come about in this time. */
@@ -244,7 +244,7 @@ export class User {
       const tool = toolbox.tool('cat1');
       if (tool === undefined) throw new Error('the tool cat1 is not there');
       const state = { input1: { src: 'hda', id: input } };
-      const plan = planToolRun(toolbox, tool, state, toolContext(view, history, { blobs, tables }));
+      const plan = planToolRun(toolbox, tool, state, createToolContext(view, history, { blobs, tables }));
       if ('errors' in plan) throw new Gone(`it cannot run: ${JSON.stringify(plan.errors)}`);
       const [submitted] = await jobs.submit(account, plan.submissions);
       return submitted;
@@ -262,7 +262,7 @@ export class User {
       const newest = [...memory.uploads.keys()].slice(-ASKED_SAFE);
       for (const [id, upload] of memory.uploads) {
         const record = view.get('dataset', id);
-        if (record === undefined || contentOf(view, record)?.state !== 'ok') continue;
+        if (record === undefined || getDatasetContent(view, record)?.state !== 'ok') continue;
         if (!this.known.has(id) && node.hasBlob(blobOf(upload.text))) {
           this.known.add(id);
           world.watch.seen(upload.name, id, blobOf(upload.text));
@@ -289,14 +289,18 @@ export class User {
   /** The key of the last entry that the node's process has written for her. */
   async lastRowAt(node: NodeMachine): Promise<string | undefined> {
     const written = await lastWritten(node.parts.log, this.account as string);
-    return written && entryKey(written.segment, written.seq);
+    return written && getEntryStoreKey(written.segment, written.seq);
   }
 
   /** The watch is told how far the node has written her log. */
-  private async noteWritten({ log }: NodeParts, account: string): Promise<void> {
+  private async noteWritten({ log }: EmbeddedNodeServices, account: string): Promise<void> {
     this.written = await lastWritten(log, account);
     if (this.written)
-      this.world.watch.acknowledged(this.name, this.written.segment, entryKey(this.written.segment, this.written.seq));
+      this.world.watch.acknowledged(
+        this.name,
+        this.written.segment,
+        getEntryStoreKey(this.written.segment, this.written.seq),
+      );
   }
 
   protected called(what: string): string {
@@ -381,7 +385,7 @@ export class User {
 }
 
 /** The last entry that the running process has written for the account. */
-async function lastWritten(log: NodeParts['log'], account: string): Promise<Written | undefined> {
+async function lastWritten(log: EmbeddedNodeServices['log'], account: string): Promise<Written | undefined> {
   const { writer } = log.writtenBy(Number.POSITIVE_INFINITY);
   const [segment, position] =
     Object.entries(await log.vector(account))
@@ -392,13 +396,13 @@ async function lastWritten(log: NodeParts['log'], account: string): Promise<Writ
 }
 
 /** The entry with which an upload was accepted, and its outcome where the same process wrote that. */
-async function rowsOf(log: NodeParts['log'], { accepted }: Upload): Promise<string[]> {
+async function rowsOf(log: EmbeddedNodeServices['log'], { accepted }: Upload): Promise<string[]> {
   const key = accepted && parseSegmentKey(accepted.at.segment);
   if (accepted === undefined || key === undefined) return [];
   const { segment, seq: first } = accepted.at;
   for (let seq = first; ; seq++) {
     const entry = await log.entry(key, seq);
-    if (entry === undefined) return seq === first ? [] : [entryKey(segment, first)];
-    if (entry.type === 'job.outcome' && entry.payload.id === accepted.job) return [entryKey(segment, seq)];
+    if (entry === undefined) return seq === first ? [] : [getEntryStoreKey(segment, first)];
+    if (entry.type === 'job.outcome' && entry.payload.id === accepted.job) return [getEntryStoreKey(segment, seq)];
   }
 }

@@ -2,7 +2,7 @@
  * What must hold after each step, also while machines are down and lines are cut. It looks at the disks themselves, so
  * nothing that a node says can mislead it. It remembers where it found each thing, and looks there first.
  */
-import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import type { Chance } from './chance.js';
 import { Broken } from './checks.js';
@@ -104,7 +104,7 @@ export class Watch {
     return [...this.blobs.keys()].filter((blob) => {
       if (this.damaged.has(blob) || !machine.hasFile(blob)) return false;
       // After a power cut its file may be empty until the next start.
-      if (!machine.isRunning && machine.hasRow(BYTES_NAMESPACE, blob)) return false;
+      if (!machine.isRunning && machine.hasRow(BLOB_CONTENT_NAMESPACE, blob)) return false;
       return machines.filter((one) => one.hasBlob(blob)).length > COPIES;
     });
   }

@@ -8,8 +8,8 @@ import { duplexPair } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import cookies from '@fastify/cookie';
 import { type FastifyInstance, fastify } from 'fastify';
-import { buildHttp } from '../../coordinator/http/server.js';
-import { createDoors } from '../../node/app/http.js';
+import { buildCoordinatorHttpApp } from '../../coordinator/http/server.js';
+import { createNodeHttpServer } from '../../node/app/http.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { Gone } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
@@ -72,7 +72,7 @@ export class Web {
   constructor(world: World, { routes, hasGateway = true }: { routes?: RegExp; hasGateway?: boolean } = {}) {
     if (hasGateway)
       world.coordinator.createDoor = (deps, options) => {
-        const app = buildHttp(deps, options);
+        const app = buildCoordinatorHttpApp(deps, options);
         this.gateway = app.server;
         return { address: `http://${options.listen}`, server: app.server, start: async () => void (await app.ready()) };
       };
@@ -81,7 +81,7 @@ export class Web {
         // This lifecycle is never started, so the web client is not downloaded.
         const lifecycle = new Lifecycle({ log: deps.core.runtime.logger });
         const { app, httpServer } = await withRoutes(routes, () =>
-          createDoors({ ...deps, core: { ...deps.core, lifecycle } }),
+          createNodeHttpServer({ ...deps, core: { ...deps.core, lifecycle } }),
         );
         await app.ready();
         this.servers.set(node, httpServer);

@@ -2,10 +2,10 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import { Visitor } from '../../bin/demo/visitor.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { newVisitor, passwordOf } from '../support/stand-alone.js';
 
 const TABLE = 'chr1\t100\tlacZ\nchr2\t250\trecA\n';
@@ -14,13 +14,13 @@ const COLUMNS_3_AND_1 = 'lacZ\tchr1\nrecA\tchr2\n';
 it('an upload and the result of a job are read at another node after their node has drained', async () => {
   const scratch = scratchFolder('galaxy-smoke-');
   onTestFinished(async () => {
-    await endAllPrograms();
+    await killAllPrograms();
     scratch.remove();
   });
   const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0 });
   await network.startCoordinator();
-  const leaving = await network.startNode('leaving', PLACES.uppsala);
-  const staying = await network.startNode('staying', PLACES.freiburg);
+  const leaving = await network.startNode('leaving', DEMO_INSTITUTIONS.uppsala);
+  const staying = await network.startNode('staying', DEMO_INSTITUTIONS.freiburg);
   await network.join('leaving');
   await network.join('staying');
 
@@ -41,7 +41,7 @@ it('an upload and the result of a job are read at another node after their node 
   expect(await leaving.program.exited).toMatchObject({ code: 0 });
   rmSync(leaving.folder, { recursive: true });
 
-  const returning = new Visitor(network.networkUrl);
+  const returning = new SimulatedUser(network.networkUrl);
   await returning.signIn('ada', passwordOf('ada'));
   expect(returning.base).toBe(staying.ready.url);
   expect(await returning.contents(history)).toMatchObject([

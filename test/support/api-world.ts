@@ -6,7 +6,7 @@
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import type { Endpoint } from './galaxy-endpoints.js';
 import { servedEndpoints } from './galaxy-endpoints.js';
-import { runToEnd } from './processes.js';
+import { runProgramToExit } from './processes.js';
 import { eventually, newVisitor, type StandAlone, type StandAloneOptions, startStandAlone } from './stand-alone.js';
 
 export interface Asked {
@@ -102,7 +102,9 @@ export async function personAt(
   const key = await visitor.api<string>(`/api/users/${account}/api_key`, { method: 'POST', headers: { origin: url } });
   if (admin) {
     const args = ['--admin', '--email', `${name}@example.org`, '--password-stdin', '--data', folder];
-    const { code, stderr } = await runToEnd('galaxy-node', ['user', 'create', ...args], { input: 'unused here\n' });
+    const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
+      input: 'unused here\n',
+    });
     if (code !== 0) throw new Error(stderr);
   }
   const person = personOf(url, name, account, key);

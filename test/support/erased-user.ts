@@ -1,5 +1,5 @@
 /** A user whose data can be recognised in any file, for the tests of `galaxy-node user erase`. */
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { ErasureReport } from '../../node/commands/user-erase.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { eventually, newVisitor } from './stand-alone.js';
@@ -20,7 +20,11 @@ export async function newUser(url: string, name: string) {
   return { visitor, history, id, key, send };
 }
 
-export async function upload(user: { visitor: Visitor; history: string }, name: string, text: string): Promise<string> {
+export async function upload(
+  user: { visitor: SimulatedUser; history: string },
+  name: string,
+  text: string,
+): Promise<string> {
   const { id } = await user.visitor.paste(user.history, text, { name, ext: 'txt' });
   await untilState(user.visitor, id, 'ok');
   return id;
@@ -46,7 +50,7 @@ export function erase(folder: string, args: { login: string; yes?: boolean; libr
   return callControl(folder, 'user-erase', args) as Promise<ErasureReport>;
 }
 
-async function untilState(visitor: Visitor, dataset: string, wanted: string): Promise<void> {
+async function untilState(visitor: SimulatedUser, dataset: string, wanted: string): Promise<void> {
   const state = async () => (await visitor.api<{ state: string }>(`/api/datasets/${dataset}`)).state;
   await eventually(`the dataset is ${wanted}`, async () => (await state()) === wanted);
 }

@@ -4,18 +4,18 @@
  *
  * As in LevelDB a synced batch makes everything before it durable, because they share one log.
  */
-import { type Db, openLevel } from '../../protocol/runtime/store/store.js';
+import { type LevelDatabase, openLevel } from '../../protocol/runtime/store/store.js';
 
 type Op = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: string };
 
 export class ForgetfulDb {
-  private db: Db | undefined;
+  private db: LevelDatabase | undefined;
   private write: ((ops: Op[], options: { sync: boolean }) => Promise<void>) | undefined;
   /** What stood there before the batches that were not synced. */
   private readonly before = new Map<string, Uint8Array | undefined>();
 
   /** For the deps of `openStore`. */
-  readonly openDb = async (folder: string): Promise<Db> => {
+  readonly openDb = async (folder: string): Promise<LevelDatabase> => {
     const db = await openLevel(folder);
     const write = db.batch.bind(db) as NonNullable<typeof this.write>;
     const batch = async (ops: Op[], options: { sync?: boolean } = {}) => {

@@ -1,6 +1,6 @@
 /** Writes a script marker into the text fields that a user can write, and lists the pages that show them. */
 import { expect } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually } from './stand-alone.js';
 import { tar } from './tar.js';
 
@@ -33,16 +33,21 @@ export interface MarkedPage {
   viewer?: Viewer;
 }
 
-function send<T = { id: string }>(user: Visitor, method: string, path: string, json: object = {}): Promise<T> {
+function send<T = { id: string }>(user: SimulatedUser, method: string, path: string, json: object = {}): Promise<T> {
   return user.api<T>(path, { method, json });
 }
 
-async function idOf(user: Visitor): Promise<string> {
+async function idOf(user: SimulatedUser): Promise<string> {
   return (await user.api<{ id: string }>('/api/users/current')).id;
 }
 
 /** Returns the path at which the page is shown. */
-export async function publishPage(user: Visitor, slug: string, content: string, format = 'markdown'): Promise<string> {
+export async function publishPage(
+  user: SimulatedUser,
+  slug: string,
+  content: string,
+  format = 'markdown',
+): Promise<string> {
   const texts = { title: marker('pageTitle'), annotation: marker('pageAnnotation') };
   const { id } = await send(user, 'POST', '/api/pages', { ...texts, slug, content, content_format: format });
   await send(user, 'PUT', `/api/pages/${id}/publish`);
@@ -50,7 +55,7 @@ export async function publishPage(user: Visitor, slug: string, content: string, 
 }
 
 /** Only an archive lets a user write a dataset's blurb and peek. */
-async function importHistory(user: Visitor): Promise<{ history: string; dataset: string }> {
+async function importHistory(user: SimulatedUser): Promise<{ history: string; dataset: string }> {
   const attributes = {
     hid: 1,
     extension: 'txt',
@@ -127,7 +132,7 @@ function markedWorkflow(toolVersion?: string): object {
   };
 }
 
-async function markWorkflow(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
+async function markWorkflow(user: SimulatedUser, history: string, dataset: string): Promise<MarkedPage[]> {
   const { id } = await send(user, 'POST', '/api/workflows', { workflow: markedWorkflow() });
   await send(user, 'PUT', `/api/workflows/${id}/publish`);
   // The editor reports a tool version that is not installed.
@@ -147,7 +152,7 @@ async function markWorkflow(user: Visitor, history: string, dataset: string): Pr
   ];
 }
 
-async function markHistory(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
+async function markHistory(user: SimulatedUser, history: string, dataset: string): Promise<MarkedPage[]> {
   const tags = [marker('tag').replace('data:,', '')];
   const texts = { name: marker('historyName'), annotation: marker('historyAnnotation'), tags };
   await send(user, 'PUT', `/api/histories/${history}`, { ...texts, published: true });
@@ -191,7 +196,7 @@ async function markHistory(user: Visitor, history: string, dataset: string): Pro
   ];
 }
 
-async function markLibrary(user: Visitor, admin: Visitor, dataset: string): Promise<MarkedPage[]> {
+async function markLibrary(user: SimulatedUser, admin: SimulatedUser, dataset: string): Promise<MarkedPage[]> {
   const texts = { name: marker('library'), description: marker('description'), synopsis: marker('synopsis') };
   const { root_folder_id: root } = await send<{ root_folder_id: string }>(admin, 'POST', '/api/libraries', texts);
   const roles = [await idOf(user)];
@@ -207,7 +212,7 @@ async function markLibrary(user: Visitor, admin: Visitor, dataset: string): Prom
   ];
 }
 
-async function markOthers(user: Visitor): Promise<MarkedPage[]> {
+async function markOthers(user: SimulatedUser): Promise<MarkedPage[]> {
   const chart = { type: 'plotly', title: marker('chartTitle'), annotation: marker('chartAnnotation'), config: {} };
   const { id } = await send(user, 'POST', '/api/visualizations', { ...chart, dbkey: marker('chartBuild') });
   await send(user, 'PUT', `/api/visualizations/${id}/publish`);
@@ -236,7 +241,7 @@ async function markOthers(user: Visitor): Promise<MarkedPage[]> {
   ];
 }
 
-async function markSampleSheet(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
+async function markSampleSheet(user: SimulatedUser, history: string, dataset: string): Promise<MarkedPage[]> {
   // The API refuses markup in the name of a column.
   const column = { name: 'dose', description: marker('columnText'), type: 'string', optional: false };
   const { id } = await send(user, 'POST', '/api/dataset_collections', {
@@ -250,7 +255,7 @@ async function markSampleSheet(user: Visitor, history: string, dataset: string):
   return [{ path: `/collection/${id}/sheet`, shows: ['sample', 'cell'] }];
 }
 
-async function markCustomBuild(user: Visitor): Promise<MarkedPage[]> {
+async function markCustomBuild(user: SimulatedUser): Promise<MarkedPage[]> {
   const path = `/api/users/${await idOf(user)}/custom_builds/${encodeURIComponent(marker('buildKey'))}`;
   // The API accepts no markup in the name of a chromosome.
   const json = { name: marker('buildName'), 'len|type': 'text', 'len|value': 'chr1\t10' };
@@ -258,7 +263,7 @@ async function markCustomBuild(user: Visitor): Promise<MarkedPage[]> {
   return [{ path: '/custom_builds', shows: ['buildName', 'buildKey'], viewer: 'author' }];
 }
 
-async function markNotifications(admin: Visitor): Promise<MarkedPage[]> {
+async function markNotifications(admin: SimulatedUser): Promise<MarkedPage[]> {
   const recipients = { user_ids: [await idOf(admin)] };
   const common = { source: marker('source'), variant: 'info' };
   const content = { subject: marker('subject'), message: markdown('notification') };
@@ -282,7 +287,7 @@ async function markNotifications(admin: Visitor): Promise<MarkedPage[]> {
   ];
 }
 
-async function markAdministration(admin: Visitor): Promise<MarkedPage[]> {
+async function markAdministration(admin: SimulatedUser): Promise<MarkedPage[]> {
   await send(admin, 'POST', '/api/roles', { name: marker('role'), description: marker('roleText') });
   await send(admin, 'POST', '/api/groups', { name: marker('group') });
   const quota = { name: marker('quotaName'), description: marker('quotaText'), amount: '1 GB' };
@@ -295,7 +300,7 @@ async function markAdministration(admin: Visitor): Promise<MarkedPage[]> {
 }
 
 /** The author is an ordinary user. The administrator writes only the fields that no ordinary user can write. */
-export async function markTexts(author: Visitor, admin: Visitor): Promise<MarkedPage[]> {
+export async function markTexts(author: SimulatedUser, admin: SimulatedUser): Promise<MarkedPage[]> {
   const { history, dataset } = await importHistory(author);
   await send(author, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [await idOf(admin)] });
   return [

@@ -2,7 +2,7 @@
  * A store without a disk. By itself it answers in the same turn, so that a test which turns the clock by hand waits for
  * nothing. With a disk it commits as the real one does: one batch is in flight, what arrives meanwhile goes into the next.
  */
-import { type Range, type Store, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
+import { type Store, type StoreKeyRange, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
 
 interface Namespace {
   rows: Map<string, Uint8Array>;
@@ -35,7 +35,7 @@ export class Rows {
   }
 
   /** As it is at this moment, whatever is written while somebody reads. */
-  range(name: string, range: Range): [string, Uint8Array][] {
+  range(name: string, range: StoreKeyRange): [string, Uint8Array][] {
     const ns = this.namespaces.get(name);
     if (ns === undefined) return [];
     ns.keys ??= [...ns.rows.keys()].sort();
@@ -70,11 +70,11 @@ interface Waiting {
 }
 
 /** In order. */
-export function keysWithin(keys: readonly string[], range: Range = {}): string[] {
+export function keysWithin(keys: readonly string[], range: StoreKeyRange = {}): string[] {
   return slice([...keys].sort(), range);
 }
 
-function slice(keys: readonly string[], { gt, gte, lt, lte, reverse, limit = -1 }: Range): string[] {
+function slice(keys: readonly string[], { gt, gte, lt, lte, reverse, limit = -1 }: StoreKeyRange): string[] {
   const from = gt !== undefined ? position(keys, gt, true) : gte !== undefined ? position(keys, gte, false) : 0;
   const to = lt !== undefined ? position(keys, lt, false) : lte !== undefined ? position(keys, lte, true) : keys.length;
   const count = Math.max(0, limit < 0 ? to - from : Math.min(limit, to - from));
@@ -105,7 +105,7 @@ export class MemoryStore implements Store {
     return this.rows.get(ns, key);
   }
 
-  async *iterate(ns: string, range: Range = {}): AsyncIterable<[string, Uint8Array]> {
+  async *iterate(ns: string, range: StoreKeyRange = {}): AsyncIterable<[string, Uint8Array]> {
     yield* this.rows.range(ns, range);
   }
 

@@ -2,12 +2,17 @@
  * A network of detectors in virtual time: connections between contacts, gossip that is handed on as gossipsub does, answers,
  * losses, and processes that die, leave, stop for a while or get little of a processor. Seeded: the same every time.
  */
-import type { Accusation } from '../../protocol/membership/announcement.js';
-import { type Candidate, chooseContacts } from '../../protocol/membership/contacts.js';
-import { DETECTOR_TICK_MS, Detector, type Effect, type Word } from '../../protocol/membership/detector.js';
+import type { PeerFailureAccusation } from '../../protocol/membership/announcement.js';
+import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
+import {
+  DETECTOR_TICK_MS,
+  FailureDetector,
+  type FailureDetectorAction,
+  type MemberLivenessClaim,
+} from '../../protocol/membership/detector.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 
-type Gossip = { id: string; by: string } & ({ word: Word } | { accusation: Accusation });
+type Gossip = { id: string; by: string } & ({ word: MemberLivenessClaim } | { accusation: PeerFailureAccusation });
 
 /** gossipsub hands on to its mesh, whose links are mutual; a second later it offers what it had to some others. */
 const MESH = 6;
@@ -34,7 +39,7 @@ interface Told {
 }
 
 class Node {
-  readonly detector: Detector;
+  readonly detector: FailureDetector;
   readonly connections = new Set<string>();
   readonly mesh = new Set<string>();
   readonly seen = new Set<string>();
@@ -55,7 +60,7 @@ class Node {
     random: () => number,
     now: number,
   ) {
-    this.detector = new Detector({ self: peer, random }, now);
+    this.detector = new FailureDetector({ self: peer, random }, now);
   }
 }
 
@@ -66,7 +71,7 @@ export class NetworkSim {
   private readonly queue: { at: number; order: number; run: () => void }[] = [];
   private order = 0;
   private random: () => number;
-  private candidates: Candidate[] = [];
+  private candidates: GossipContactCandidate[] = [];
   private readonly contacts = new Map<string, string[]>();
 
   constructor(private readonly options: SimOptions) {
@@ -148,7 +153,7 @@ export class NetworkSim {
   }
 
   private choose(node: Node): void {
-    const chosen = chooseContacts({ peer: node.peer, domain: node.peer }, this.candidates);
+    const chosen = chooseGossipContacts({ peer: node.peer, domain: node.peer }, this.candidates);
     this.contacts.set(node.peer, chosen);
     node.detector.watch(chosen);
   }
@@ -197,11 +202,11 @@ export class NetworkSim {
   private announce(node: Node, change: { leaves?: boolean } = {}): void {
     node.sequence += 1;
     const { peer, boot, refutation, sequence } = node;
-    const word: Word = { peer, boot, refutation, sequence, ...change };
+    const word: MemberLivenessClaim = { peer, boot, refutation, sequence, ...change };
     this.publish(node, { id: `${peer}.${boot}.${sequence}`, by: peer, word });
   }
 
-  private carryOut(node: Node, effects: readonly Effect[]): void {
+  private carryOut(node: Node, effects: readonly FailureDetectorAction[]): void {
     for (const effect of effects) {
       if (effect.do === 'tell') this.told.push({ at: this.now, by: node.peer, peer: effect.peer, to: effect.to });
       else if (effect.do === 'probe') this.probe(node, effect.peer);
@@ -232,7 +237,12 @@ export class NetworkSim {
       for (const one of ours) this.carryOut(other, other.detector.accused(node.peer, one));
       const theirs = other.detector.accusations();
       const words = [...this.nodes.keys()].flatMap((known) => other.detector.get(known)?.word ?? []);
-      const own: Word = { peer, boot: other.boot, refutation: other.refutation, sequence: other.sequence };
+      const own: MemberLivenessClaim = {
+        peer,
+        boot: other.boot,
+        refutation: other.refutation,
+        sequence: other.sequence,
+      };
       this.send(peer, node.peer, () => {
         for (const word of [own, ...words]) this.carryOut(node, node.detector.announced(word));
         for (const one of theirs) this.carryOut(node, node.detector.accused(peer, one));

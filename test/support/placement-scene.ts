@@ -1,7 +1,7 @@
 /** Looks at where a user's data is in a simulated network. */
 import type { PlacementReport } from '../../node/commands/user-placement.js';
-import { contentOf } from '../../protocol/account/records.js';
-import type { Scene } from '../sim/mends/scene.js';
+import { getDatasetContent } from '../../protocol/account/records.js';
+import type { Scene } from '../sim/mutations/scene.js';
 import type { NodeMachine } from '../sim/node-machine.js';
 import type { User } from '../sim/user.js';
 
@@ -35,7 +35,7 @@ export async function storeFile(scene: Scene, user: User, text: string): Promise
   const dataset = await scene.dataset(user, text);
   const view = await scene.world.until(user.ask('looks at her upload', ({ log }, account) => log.view(account)));
   const record = view.get('dataset', dataset);
-  const blob = record && contentOf(view, record)?.files[0]?.blob;
+  const blob = record && getDatasetContent(view, record)?.files[0]?.blob;
   if (blob === undefined) throw new Error('the upload has no file');
   await scene.world.pass(3000);
   return { dataset, blob };

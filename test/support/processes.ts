@@ -3,7 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-export { endAllPrograms, Program, type Ready, runProgram, runToEnd } from '../../bin/demo/processes.js';
+export {
+  killAllPrograms,
+  type ProgramReadyInfo,
+  runProgram,
+  runProgramToExit,
+  SpawnedProgram,
+} from '../../bin/demo/processes.js';
 
 export function scratchFolder(prefix = 'galaxy-'): { path: string; remove(): void } {
   const path = mkdtempSync(join(tmpdir(), prefix));

@@ -1,5 +1,5 @@
 /** A user's HTTP requests in a simulated scene that has `hasWeb`. */
-import type { Scene } from '../sim/mends/scene.js';
+import type { Scene } from '../sim/mutations/scene.js';
 import type { NodeMachine } from '../sim/node-machine.js';
 import type { User } from '../sim/user.js';
 

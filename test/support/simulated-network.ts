@@ -3,8 +3,8 @@
  * tell them from real ones, and a thousand of them cost next to nothing.
  */
 import { join } from 'node:path';
-import { type CoordinatorDoors, createDoors } from '../../coordinator/app/adapters.js';
-import { type CoordinatorCore, createCore } from '../../coordinator/app/core.js';
+import { type CoordinatorAdapters, createCoordinatorAdapters } from '../../coordinator/app/adapters.js';
+import { type CoordinatorCore, createCoordinatorCore } from '../../coordinator/app/core.js';
 import type { PeerLoad } from '../../coordinator/members/peer.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
@@ -15,9 +15,9 @@ import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
-import { hostOnLibp2p } from '../../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost } from '../../protocol/runtime/p2p/create-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
-import { levelStores } from '../../protocol/runtime/store/store.js';
+import { levelStoreFactory } from '../../protocol/runtime/store/store.js';
 import { issueCredential } from '../../protocol/trust/credential.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { scratchFolder } from './processes.js';
@@ -31,7 +31,7 @@ export class SimulatedNetwork {
 
   private constructor(
     readonly core: CoordinatorCore,
-    readonly doors: CoordinatorDoors,
+    readonly doors: CoordinatorAdapters,
     readonly stop: () => Promise<void>,
   ) {}
 
@@ -53,15 +53,15 @@ export class SimulatedNetwork {
     } as const;
     const folder = DataFolder.create(join(scratch.path, 'coordinator'), about);
     const storeFolder = folder.file('store');
-    const opened = await levelStores.open(storeFolder);
+    const opened = await levelStoreFactory.open(storeFolder);
     const lifecycle = new Lifecycle({ log });
     lifecycle.add('store', { stop: () => opened.close() });
-    const core = await createCore(options, {
+    const core = await createCoordinatorCore(options, {
       ...{ folder, key, log, clock: given.clock ?? systemClock, random, fetch, opened, storeFolder, lifecycle },
-      ...{ createHost: hostOnLibp2p, openBlobs: openBlobStore, onRenewed: () => {} },
+      ...{ createHost: createDefaultLibp2pHost, openBlobs: openBlobStore, onRenewed: () => {} },
       live: new LiveOptions({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
     });
-    const doors = createDoors({ core, lifecycle, reports: given.reports });
+    const doors = createCoordinatorAdapters({ core, lifecycle, reports: given.reports });
     await lifecycle.start();
     return new SimulatedNetwork(core, doors, () => lifecycle.stop().then(scratch.remove));
   }

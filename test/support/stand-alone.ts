@@ -1,7 +1,7 @@
 /** A stand-alone node as a process of its own, with what makes it quick and quiet in a test. */
-import { Visitor } from '../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { PROCESS_HANG_MS } from './deadlines.js';
-import { type Program, type Ready, runProgram } from './processes.js';
+import { type ProgramReadyInfo, runProgram, type SpawnedProgram } from './processes.js';
 
 /** Cost of a password in a test; the real cost has a test of its own. */
 export const CHEAP_PASSWORDS = 'passwordHashing={"memoryKiB":64,"iterations":1,"parallelism":1}';
@@ -15,8 +15,8 @@ export interface StandAloneOptions {
 }
 
 export interface StandAlone {
-  program: Program;
-  ready: Ready;
+  program: SpawnedProgram;
+  ready: ProgramReadyInfo;
   url: string;
 }
 
@@ -35,8 +35,8 @@ export function startArguments({ folder, listen, more = [] }: StandAloneOptions)
 }
 
 /** A user of a node, signed up, with her history. */
-export async function newVisitor(url: string, name: string): Promise<{ visitor: Visitor; history: string }> {
-  const visitor = new Visitor(url);
+export async function newVisitor(url: string, name: string): Promise<{ visitor: SimulatedUser; history: string }> {
+  const visitor = new SimulatedUser(url);
   await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
   const { id } = await visitor.currentHistory();
   return { visitor, history: id };

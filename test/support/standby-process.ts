@@ -1,7 +1,7 @@
 /** Gives a network of real processes a standby, with the commands of docs/operate/standby.md. */
 import { join } from 'node:path';
-import { commandJson, type DemoNetwork } from '../../bin/demo/network.js';
-import { type Program, runProgram, runToEnd } from '../../bin/demo/processes.js';
+import { type DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
+import { runProgram, runProgramToExit, type SpawnedProgram } from '../../bin/demo/processes.js';
 import { eventually } from '../../bin/demo/waits.js';
 import type { CoordinatorStatus } from '../../coordinator/app/status.js';
 import { callControl } from '../../protocol/runtime/control.js';
@@ -26,9 +26,9 @@ export async function startStandby(
   name = 'standby',
   active = 'coordinator',
   more: string[] = [],
-): Promise<Program> {
+): Promise<SpawnedProgram> {
   const data = ['--data', network.folderOf(name)];
-  const enrolment = await commandJson('galaxy-coordinator', [
+  const enrolment = await runJsonCommand('galaxy-coordinator', [
     'standby',
     'add',
     '--data',
@@ -40,7 +40,7 @@ export async function startStandby(
   ]);
   const listen = ['lobby', 'network'].flatMap((host) => ['--set', `${host}.listen=["/ip4/${ADDRESS}/tcp/0"]`]);
   const init = ['init', ...data, '--standby', '-', '--listen', `${ADDRESS}:0`, ...listen];
-  const { code, stderr } = await runToEnd('galaxy-coordinator', init, { input: JSON.stringify(enrolment) });
+  const { code, stderr } = await runProgramToExit('galaxy-coordinator', init, { input: JSON.stringify(enrolment) });
   if (code !== 0) throw new Error(stderr);
   const program = runProgram(
     'galaxy-coordinator',

@@ -1,7 +1,7 @@
 /** A simulated world for a directed test of the standby. Everything that was acknowledged is checked at its end. */
 import { vi } from 'vitest';
 import type { CoordinatorMachine } from '../sim/coordinator-machine.js';
-import { Scene } from '../sim/mends/scene.js';
+import { Scene } from '../sim/mutations/scene.js';
 import type { NodeMachine } from '../sim/node-machine.js';
 import { Acknowledgements } from '../sim/standby/acknowledgements.js';
 import { CoordinatorPair } from '../sim/standby/pair.js';

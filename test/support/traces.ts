@@ -1,7 +1,7 @@
 /** Searches a stopped program's data folder for texts, in its files and in its decoded store. */
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { placeOfRow, snapshotOfFolder } from '../../protocol/runtime/store/store-snapshots.js';
+import { openOfflineStoreSnapshot, splitStoreRowKey } from '../../protocol/runtime/store/store-snapshots.js';
 
 export function tracesInFiles(folder: string, texts: readonly string[]): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true }).flatMap((entry) => {
@@ -17,11 +17,11 @@ export async function tracesIn(folder: string, texts: readonly string[]): Promis
   // Opening a store rewrites files, so a copy is opened.
   const copy = `${folder}.store-copy`;
   cpSync(join(folder, 'store'), copy, { recursive: true });
-  const snapshot = await snapshotOfFolder(copy);
+  const snapshot = await openOfflineStoreSnapshot(copy);
   for (let rows = await snapshot.next(); rows.length > 0; rows = await snapshot.next()) {
     for (const row of rows) {
       const found = texts.filter((text) => Buffer.concat(row).includes(text));
-      traces.push(...found.map((text) => `${text} in a row of ${placeOfRow(row).ns}`));
+      traces.push(...found.map((text) => `${text} in a row of ${splitStoreRowKey(row).ns}`));
     }
   }
   await snapshot.close();

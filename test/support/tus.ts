@@ -1,12 +1,12 @@
 /** Single steps of a resumable upload (TUS 1.0), for tests that break off between them. */
 import type { Readable } from 'node:stream';
-import type { Answer, Visitor } from '../../bin/demo/visitor.js';
+import type { ApiClientResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 
 const PATH = '/api/upload/resumable_upload/';
 const VERSION = { 'tus-resumable': '1.0.0' };
 
 /** The path of the new upload; it ends in its id. */
-export async function tusCreate(visitor: Visitor, size: number): Promise<string> {
+export async function tusCreate(visitor: SimulatedUser, size: number): Promise<string> {
   const created = await visitor.fetch(PATH, {
     method: 'POST',
     headers: { ...VERSION, 'upload-length': String(size), origin: visitor.base },
@@ -17,12 +17,12 @@ export async function tusCreate(visitor: Visitor, size: number): Promise<string>
 
 /** `length` is what the request promises, where that is more than what comes. */
 export function tusSend(
-  visitor: Visitor,
+  visitor: SimulatedUser,
   upload: string,
   offset: number,
   body: Buffer | Readable,
   length?: number,
-): Promise<Answer> {
+): Promise<ApiClientResponse> {
   return visitor.fetch(upload, {
     method: 'PATCH',
     headers: {
@@ -36,13 +36,13 @@ export function tusSend(
   });
 }
 
-export async function tusOffset(visitor: Visitor, upload: string): Promise<number> {
+export async function tusOffset(visitor: SimulatedUser, upload: string): Promise<number> {
   const { headers } = await visitor.fetch(upload, { method: 'HEAD', headers: VERSION });
   return Number(headers['upload-offset']);
 }
 
 /** Makes a dataset of a whole upload; its id. */
-export async function fetchUpload(visitor: Visitor, history: string, upload: string): Promise<string> {
+export async function fetchUpload(visitor: SimulatedUser, history: string, upload: string): Promise<string> {
   const element = {
     src: 'files',
     name: 'resumed',

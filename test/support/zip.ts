@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { filesInZip } from '../../node/formats/archives/zip.js';
+import { readZipFiles } from '../../node/formats/archives/zip.js';
 
 /** The texts in a zip, by their paths. */
 export async function textsInZip(zip: Buffer): Promise<Record<string, string>> {
@@ -9,7 +9,7 @@ export async function textsInZip(zip: Buffer): Promise<Record<string, string>> {
   const file = join(folder, 'some.zip');
   await writeFile(file, zip);
   const found: Record<string, string> = {};
-  for await (const { path, content } of filesInZip(file)) {
+  for await (const { path, content } of readZipFiles(file)) {
     const chunks: Buffer[] = [];
     for await (const chunk of content) chunks.push(chunk);
     found[path] = Buffer.concat(chunks).toString();

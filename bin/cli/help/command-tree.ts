@@ -6,13 +6,15 @@ import { EventEmitter } from 'node:events';
 import type { Argument, Command, Option } from 'commander';
 import type { OptionSpecs } from '../../../protocol/runtime/config/config.js';
 
-export interface Word {
+export interface CompletionWord {
   word: string;
   about: string;
 }
 
 /** The completions for one position on a command line. `settings` are option names followed by `=` and a value. */
-export type Offer = { is: 'words' | 'settings'; words: Word[] } | { is: 'files' | 'folders' | 'text' };
+export type CompletionCandidates =
+  | { is: 'words' | 'settings'; words: CompletionWord[] }
+  | { is: 'files' | 'folders' | 'text' };
 
 export interface FlagInfo {
   /** The flag as shown in the help, such as `--data <folder>`. */
@@ -20,14 +22,14 @@ export interface FlagInfo {
   names: string[];
   about: string;
   /** Completions for the flag's value, or undefined if the flag takes no value. */
-  value: Offer | undefined;
+  value: CompletionCandidates | undefined;
 }
 
 export interface ArgumentInfo {
   term: string;
   about: string;
   isRepeated: boolean;
-  value: Offer;
+  value: CompletionCandidates;
 }
 
 export interface CommandInfo {
@@ -42,7 +44,11 @@ export interface CommandInfo {
   commands: CommandInfo[];
 }
 
-export function commandTree(command: Command, specs: OptionSpecs, parentPath: readonly string[] = []): CommandInfo {
+export function buildCommandTree(
+  command: Command,
+  specs: OptionSpecs,
+  parentPath: readonly string[] = [],
+): CommandInfo {
   const help = command.createHelp();
   const path = [...parentPath, command.name()];
   // Omit secret options, which are never accepted on the command line.
@@ -71,17 +77,21 @@ export function commandTree(command: Command, specs: OptionSpecs, parentPath: re
     commands: help
       .visibleCommands(command)
       .filter((one) => command.commands.includes(one))
-      .map((one) => commandTree(one, specs, path)),
+      .map((one) => buildCommandTree(one, specs, path)),
   };
 }
 
 /** Returns the command and all of its descendants. */
-export function allCommands(tree: CommandInfo): CommandInfo[] {
-  return [tree, ...tree.commands.flatMap(allCommands)];
+export function flattenCommandTree(tree: CommandInfo): CommandInfo[] {
+  return [tree, ...tree.commands.flatMap(flattenCommandTree)];
 }
 
 /** Infers the completions for a value from its choices or its placeholder in the help, such as `<file>`. */
-function inferCandidates(placeholder: string, choices: readonly string[] | undefined, options: Word[]): Offer {
+function inferCandidates(
+  placeholder: string,
+  choices: readonly string[] | undefined,
+  options: CompletionWord[],
+): CompletionCandidates {
   if (choices !== undefined) return { is: 'words', words: choices.map((word) => ({ word, about: '' })) };
   if (placeholder === 'option') return { is: 'words', words: options };
   if (placeholder === 'option=value') {

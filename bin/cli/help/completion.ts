@@ -5,10 +5,15 @@
  * The positions are `COMMAND:flags`, `COMMAND:--flag` for a flag's value, `COMMAND:1`, `COMMAND:2`, … for arguments,
  * and `COMMAND:rest` for a variadic argument. The first argument of a command group is a subcommand.
  */
-import { allCommands, type CommandInfo, type Offer, type Word } from './command-tree.js';
+import {
+  type CommandInfo,
+  type CompletionCandidates,
+  type CompletionWord,
+  flattenCommandTree,
+} from './command-tree.js';
 
-export const SHELLS = ['bash', 'zsh', 'fish'] as const;
-export type Shell = (typeof SHELLS)[number];
+export const COMPLETION_SHELLS = ['bash', 'zsh', 'fish'] as const;
+export type CompletionShell = (typeof COMPLETION_SHELLS)[number];
 
 const ABOUT_CHARACTERS_MAX = 70;
 
@@ -17,18 +22,18 @@ interface CompletionTable {
   /** The name of the shell function. */
   own: string;
   /** Completion candidates by position. Positions with identical candidates share a row. */
-  rows: { places: string[]; offer: Offer }[];
+  rows: { places: string[]; offer: CompletionCandidates }[];
   /** Full names of all subcommands. */
   commands: string[];
 }
 
-export function completionScript(shell: Shell, tree: CommandInfo): string {
+export function renderCompletionScript(shell: CompletionShell, tree: CommandInfo): string {
   return { bash, zsh, fish }[shell](buildTable(tree));
 }
 
 function buildTable(tree: CommandInfo): CompletionTable {
   const rows = new Map<string, CompletionTable['rows'][number]>();
-  const commands = allCommands(tree);
+  const commands = flattenCommandTree(tree);
   for (const command of commands) {
     for (const [place, offer] of listPositions(command)) {
       const key = JSON.stringify(offer);
@@ -46,9 +51,9 @@ function buildTable(tree: CommandInfo): CompletionTable {
   };
 }
 
-function listPositions(command: CommandInfo): [string, Offer][] {
+function listPositions(command: CommandInfo): [string, CompletionCandidates][] {
   const flags = command.flags.flatMap(({ names, about }) => names.map((word) => ({ word, about })));
-  const places: [string, Offer][] = [['flags', { is: 'words', words: flags }]];
+  const places: [string, CompletionCandidates][] = [['flags', { is: 'words', words: flags }]];
   for (const { names, value } of command.flags) {
     if (value !== undefined) for (const name of names) places.push([name, value]);
   }
@@ -60,7 +65,7 @@ function listPositions(command: CommandInfo): [string, Offer][] {
   return places;
 }
 
-function getWords(offer: Offer): Word[] {
+function getWords(offer: CompletionCandidates): CompletionWord[] {
   return 'words' in offer ? offer.words : [];
 }
 
@@ -76,7 +81,7 @@ function shellQuote(text: string): string {
 }
 
 /** Renders the completion table as shell functions that work in both bash and zsh. */
-function tableFunctions({ own, rows, commands }: CompletionTable, entry: (word: Word) => string): string {
+function tableFunctions({ own, rows, commands }: CompletionTable, entry: (word: CompletionWord) => string): string {
   const cases = rows.map(({ places, offer }) => {
     const offered = getWords(offer).map((word) => shellQuote(entry(word)));
     return `    ${places.map(shellQuote).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
@@ -145,7 +150,7 @@ complete -F ${own} ${program}
 
 function zsh(table: CompletionTable): string {
   const { program, own } = table;
-  const entry = ({ word, about }: Word) =>
+  const entry = ({ word, about }: CompletionWord) =>
     `${word.replaceAll(':', '\\:')}${about === '' ? '' : `:${shortenDescription(about)}`}`;
   return `#compdef ${program}
 # Completion of ${program} for zsh.

@@ -1,9 +1,9 @@
 /** Renders a program's manual page in man(7) roff, with every command and configuration option. */
-import { environmentName, type OptionSpecs } from '../../../protocol/runtime/config/config.js';
+import { type OptionSpecs, toEnvironmentVariableName } from '../../../protocol/runtime/config/config.js';
 import type { OptionSource } from '../options.js';
-import { allCommands, type CommandInfo } from './command-tree.js';
+import { type CommandInfo, flattenCommandTree } from './command-tree.js';
 
-export interface PageFacts {
+export interface ManPageInfo {
   version: string;
   source: OptionSource<OptionSpecs>;
   /** Entries of the FILES section: descriptions by path. */
@@ -11,9 +11,9 @@ export interface PageFacts {
   seeAlso: string;
 }
 
-export function manPage(tree: CommandInfo, { version, source, files, seeAlso }: PageFacts): string {
+export function renderManPage(tree: CommandInfo, { version, source, files, seeAlso }: ManPageInfo): string {
   const program = tree.path.join(' ');
-  const commands = allCommands(tree).slice(1);
+  const commands = flattenCommandTree(tree).slice(1);
   return `${[
     `.TH ${program.toUpperCase()} 1 "" "Distributed Galaxy ${version}" "User Commands"`,
     // Disable hyphenation and justification so that option names stay intact.
@@ -39,7 +39,7 @@ export function manPage(tree: CommandInfo, { version, source, files, seeAlso }: 
     ...Object.entries(source.specs).flatMap(([name, spec]) =>
       item(
         name,
-        `${spec.doc}\nDefault: ${JSON.stringify(spec.default, null, 1).replace(/\n */g, ' ')}. Environment: ${environmentName(source.prefix, name)}.`,
+        `${spec.doc}\nDefault: ${JSON.stringify(spec.default, null, 1).replace(/\n */g, ' ')}. Environment: ${toEnvironmentVariableName(source.prefix, name)}.`,
       ),
     ),
     '.SH FILES',

@@ -6,10 +6,10 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { callControl } from '../../../protocol/runtime/control.js';
-import { BASEL, type RunningNode } from '../network.js';
-import type { Chapter, Scene } from '../scene.js';
-import { Visitor } from '../visitor.js';
-import { equal, eventually, within } from '../waits.js';
+import type { DemoChapter, DemoContext } from '../context.js';
+import { BASEL_INSTITUTION, type RunningNode } from '../network.js';
+import { SimulatedUser } from '../simulated-user.js';
+import { assertEqual, eventually, rejectAfterTimeout } from '../waits.js';
 
 const WAIT_MS = 120_000;
 const GENOME = `>isolate\n${'GATTACAGGCTTAACCGTAGCTAGGATCCAT\n'.repeat(2 ** 20)}`;
@@ -38,64 +38,76 @@ const WORKFLOW = {
   ],
 };
 
-export const bundles: Chapter = {
+export const bundlesChapter: DemoChapter = {
   step: '12 bundles',
   title: 'A tool and a genome outlive their node',
   telling: () =>
     'Basel joins with a tool and a genome that no other node has. Bea works there, with a quota and a library through her group, and her workflow needs both the tool and the genome. Basel publishes them and drains. Freiburg is nearest, but Melbourne has subscribed to Basel and receives both. Her workflow must finish there with the same output, and her quota and library must not change.',
 
-  async play(scene: Scene): Promise<void> {
+  async play(scene: DemoContext): Promise<void> {
     const { network } = scene;
     const melbourne = network.node('melbourne');
     const files = join(scene.folder, 'basel-files');
-    const bea = new Visitor(network.networkUrl);
+    const bea = new SimulatedUser(network.networkUrl);
     const before = { account: '', rights: '', invocation: '', sha256: '' };
-    await scene.check(bundles, 'Basel joins with its own tool and genome; Bea gets a quota and a library', async () => {
-      const basel = await network.startNode('basel', BASEL);
-      await network.join('basel');
-      await scene.serving(3, WAIT_MS);
-      await addToolAndGenome(basel, files);
-      bea.base = basel.ready.url;
-      await bea.signUp('bea@example.org', 'bea', randomUUID());
-      before.account = (await bea.whoAmI()).id;
-      await grantRights(basel, before.account);
-      before.rights = await describeRights(bea);
-      equal(before.rights, '7.0 GB; Cohort: samples', "Bea's quota and library");
-    });
-    await scene.check(bundles, "Bea's workflow runs once at Basel; a second run pauses before the tool", async () => {
-      const { id: history } = await bea.currentHistory();
-      const { id: workflow } = await bea.importWorkflow(WORKFLOW);
-      const motifs = await bea.paste(history, 'GGATCC\n', { ext: 'txt' });
-      const invoke = async () =>
-        (await bea.runWorkflow(workflow, history, { motifs: { src: 'hda', id: motifs.id } })).id;
-      before.sha256 = await finish(bea, await invoke());
-      before.invocation = await invoke();
-    });
     await scene.check(
-      bundles,
+      bundlesChapter,
+      'Basel joins with its own tool and genome; Bea gets a quota and a library',
+      async () => {
+        const basel = await network.startNode('basel', BASEL_INSTITUTION);
+        await network.join('basel');
+        await scene.serving(3, WAIT_MS);
+        await addToolAndGenome(basel, files);
+        bea.base = basel.ready.url;
+        await bea.signUp('bea@example.org', 'bea', randomUUID());
+        before.account = (await bea.whoAmI()).id;
+        await grantRights(basel, before.account);
+        before.rights = await describeRights(bea);
+        assertEqual(before.rights, '7.0 GB; Cohort: samples', "Bea's quota and library");
+      },
+    );
+    await scene.check(
+      bundlesChapter,
+      "Bea's workflow runs once at Basel; a second run pauses before the tool",
+      async () => {
+        const { id: history } = await bea.currentHistory();
+        const { id: workflow } = await bea.importWorkflow(WORKFLOW);
+        const motifs = await bea.paste(history, 'GGATCC\n', { ext: 'txt' });
+        const invoke = async () =>
+          (await bea.runWorkflow(workflow, history, { motifs: { src: 'hda', id: motifs.id } })).id;
+        before.sha256 = await finish(bea, await invoke());
+        before.invocation = await invoke();
+      },
+    );
+    await scene.check(
+      bundlesChapter,
       'Melbourne subscribes; Basel publishes the tool and genome, drains and exits',
       async (count) => {
         const basel = network.node('basel');
-        await melbourne.command('bundle', 'subscribe', BASEL.name, '--budget', '1GB', '--allow-code');
+        await melbourne.command('bundle', 'subscribe', BASEL_INSTITUTION.name, '--budget', '1GB', '--allow-code');
         await basel.command('bundle', 'publish', 'tool:motif_count', 'data:all_fasta/isolate');
         const { bundlesNotTaken } = await basel.command('drain');
-        equal(JSON.stringify(bundlesNotTaken), '[]', 'the bundles that no subscriber fetched');
-        equal((await within(basel.program.exited, WAIT_MS, 'Basel did not exit')).code, 0, "Basel's exit code");
+        assertEqual(JSON.stringify(bundlesNotTaken), '[]', 'the bundles that no subscriber fetched');
+        assertEqual(
+          (await rejectAfterTimeout(basel.program.exited, WAIT_MS, 'Basel did not exit')).code,
+          0,
+          "Basel's exit code",
+        );
         for (const folder of [basel.folder, files]) await rename(folder, `${folder}-moved-away`);
         network.forget('basel');
         count(GENOME.length);
       },
     );
-    await scene.check(bundles, "Bea's workflow finishes at Melbourne with the same output", async () => {
+    await scene.check(bundlesChapter, "Bea's workflow finishes at Melbourne with the same output", async () => {
       await eventually('Bea reaches her new home node', WAIT_MS, async () => {
         await bea.followHome(network.networkUrl, before.account);
         return (await bea.whoAmI()).id === before.account;
       });
-      equal(network.nodeAt(bea.base)[0], 'melbourne', "Bea's new home node");
-      equal(await finish(bea, before.invocation), before.sha256, 'the result');
+      assertEqual(network.nodeAt(bea.base)[0], 'melbourne', "Bea's new home node");
+      assertEqual(await finish(bea, before.invocation), before.sha256, 'the result');
     });
-    await scene.check(bundles, "Bea's quota and library are unchanged", async () => {
-      equal(await describeRights(bea), before.rights, "Bea's quota and library");
+    await scene.check(bundlesChapter, "Bea's quota and library are unchanged", async () => {
+      assertEqual(await describeRights(bea), before.rights, "Bea's quota and library");
     });
   },
 };
@@ -113,7 +125,7 @@ async function addToolAndGenome(node: RunningNode, folder: string): Promise<void
 async function grantRights(node: RunningNode, account: string): Promise<void> {
   const login = { email: 'admin@basel.example.org', username: 'basel-admin', password: randomUUID() };
   await callControl(node.folder, 'user-create', { ...login, admin: true });
-  const admin = new Visitor(node.ready.url);
+  const admin = new SimulatedUser(node.ready.url);
   await admin.signIn(login.email, login.password);
   const post = <T = { id: string }>(path: string, json: object) =>
     admin.api<T>(`/api/${path}`, { method: 'POST', json, headers: { origin: admin.base } });
@@ -128,7 +140,7 @@ async function grantRights(node: RunningNode, account: string): Promise<void> {
 }
 
 /** Describes the user's quota and the content of each library dataset that the user can import. */
-async function describeRights(user: Visitor): Promise<string> {
+async function describeRights(user: SimulatedUser): Promise<string> {
   const found = [(await user.api<{ quota: string }>('/api/users/current')).quota];
   const contents = `/api/histories/${(await user.currentHistory()).id}/contents`;
   for (const library of await user.api<{ id: string; name: string }[]>('/api/libraries')) {
@@ -144,7 +156,7 @@ async function describeRights(user: Visitor): Promise<string> {
 }
 
 /** Resumes the invocation at its pause, and returns the SHA-256 of its result. */
-async function finish(user: Visitor, invocation: string): Promise<string> {
+async function finish(user: SimulatedUser, invocation: string): Promise<string> {
   const step = async (index: number) =>
     (await user.invocation(invocation)).steps.find((one) => one.order_index === index);
   await eventually('the workflow pauses', WAIT_MS, async () => (await step(PAUSE_STEP)) !== undefined);
@@ -155,6 +167,6 @@ async function finish(user: Visitor, invocation: string): Promise<string> {
     async () => (await step(TOOL_STEP))?.outputs.out !== undefined,
   );
   const result = await user.waitForDataset((await step(TOOL_STEP))?.outputs.out?.id ?? '', WAIT_MS);
-  equal(result.state, 'ok', result.misc_info);
+  assertEqual(result.state, 'ok', result.misc_info);
   return (await user.download(result.id)).sha256;
 }

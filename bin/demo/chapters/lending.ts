@@ -1,8 +1,8 @@
 /** Chapter 11: one job runs locally and another in a slot lent by a peer. Both survive a restart of their nodes. */
 import { callControl } from '../../../protocol/runtime/control.js';
+import type { DemoChapter, DemoContext } from '../context.js';
 import type { RunningNode } from '../network.js';
-import type { Chapter, Scene } from '../scene.js';
-import { equal, eventually } from '../waits.js';
+import { assertEqual, eventually } from '../waits.js';
 
 const BORROWER_FLAGS = ['--set', 'jobs.slots=1', '--set', 'jobs.offload=true'];
 const LENDER_FLAGS = ['--set', 'jobs.lend=true'];
@@ -18,13 +18,13 @@ interface JobExplanation {
   attempts: Record<string, { executor: string }>;
 }
 
-export const lending: Chapter = {
+export const lendingChapter: DemoChapter = {
   step: '11 lending',
   title: 'A peer lends a job slot',
   telling: (scene) =>
     `${scene.home()[1].place.name} has one job slot, and the user starts two jobs. The second would have to wait, so it is sent to ${scene.other().place.name}, which lends its free slots. While both jobs run, both nodes are restarted, as for an upgrade. Each job must run exactly once, and the second job's output must reach the user.`,
 
-  async play(scene: Scene): Promise<void> {
+  async play(scene: DemoContext): Promise<void> {
     const { network, visitor, history } = scene;
     const [homeId, { ready: home }] = scene.home();
     const [otherId, { ready: other, place }] = network.nodeAt(scene.other().ready.url);
@@ -33,7 +33,7 @@ export const lending: Chapter = {
       (await callControl(network.node(homeId).folder, 'job-explain', { job })) as JobExplanation;
     const jobs: { job: string; output: string; executor: string }[] = [];
     let sha256 = '';
-    await scene.check(lending, `the second job runs at ${place.name} instead of waiting`, async () => {
+    await scene.check(lendingChapter, `the second job runs at ${place.name} instead of waiting`, async () => {
       await Promise.all([homeId, otherId].map(upgrade));
       await scene.serving(2, WAIT_MS);
       const input = await scene.followed(() => visitor.paste(history, 'a helping hand\n', { name: 'to be lent' }));
@@ -53,20 +53,24 @@ export const lending: Chapter = {
         return state === 'running' && reason.includes(place.name) && there.jobs.running === 1;
       });
     });
-    await scene.check(lending, 'both nodes restart; each job runs once, and the user gets both outputs', async () => {
-      await Promise.all([homeId, otherId].map(upgrade));
-      for (const { job, output, executor } of jobs) {
-        const done = await scene.followed(() => visitor.waitForDataset(output, WAIT_MS));
-        equal(done.state, 'ok', done.misc_info);
-        equal((await visitor.download(output)).sha256, sha256, 'the hash of the output');
-        const started = Object.values((await explain(job)).attempts).map((attempt) => attempt.executor);
-        equal(started.join(), executor, 'the nodes that started the job');
-      }
-    });
+    await scene.check(
+      lendingChapter,
+      'both nodes restart; each job runs once, and the user gets both outputs',
+      async () => {
+        await Promise.all([homeId, otherId].map(upgrade));
+        for (const { job, output, executor } of jobs) {
+          const done = await scene.followed(() => visitor.waitForDataset(output, WAIT_MS));
+          assertEqual(done.state, 'ok', done.misc_info);
+          assertEqual((await visitor.download(output)).sha256, sha256, 'the hash of the output');
+          const started = Object.values((await explain(job)).attempts).map((attempt) => attempt.executor);
+          assertEqual(started.join(), executor, 'the nodes that started the job');
+        }
+      },
+    );
   },
 };
 
-async function restartNode({ network }: Scene, id: string, options: string[]): Promise<RunningNode> {
+async function restartNode({ network }: DemoContext, id: string, options: string[]): Promise<RunningNode> {
   const node = network.node(id);
   await node.command('stop');
   await node.program.exited;

@@ -1,20 +1,20 @@
 /** Chapter 7: the crashed node restarts and delivers its unreplicated data. */
 import { createHash } from 'node:crypto';
-import { checkEnds } from '../long-workflow.js';
-import type { Chapter, Scene } from '../scene.js';
-import { equal, eventually } from '../waits.js';
-import { LATE } from './crash.js';
+import type { DemoChapter, DemoContext } from '../context.js';
+import { assertDemoWorkflowResult } from '../long-workflow.js';
+import { assertEqual, eventually } from '../waits.js';
+import { UNREPLICATED_DATASET_TEXT } from './crash.js';
 
-export const recovery: Chapter = {
+export const recoveryChapter: DemoChapter = {
   step: '7 recovery',
   title: 'The crashed node recovers',
   telling: (scene) =>
     `${scene.dead?.place.name} restarts and delivers the data that only it had. That data is merged with what the user has created since, and nothing may be duplicated.`,
   look: ({ network }) => [`${network.networkUrl}/peers  which nodes are up`],
 
-  async play(scene: Scene): Promise<void> {
+  async play(scene: DemoContext): Promise<void> {
     const { network, visitor, hashes } = scene;
-    await scene.check(recovery, 'the crashed node restarts and delivers its unreplicated data', async () => {
+    await scene.check(recoveryChapter, 'the crashed node restarts and delivers its unreplicated data', async () => {
       if (scene.dead === undefined) throw new Error('no node has crashed');
       const { id, place, late } = scene.dead;
       await network.startNode(id, place, ['--set', 'replication.paused=false']);
@@ -23,18 +23,22 @@ export const recovery: Chapter = {
         return items.some((item) => item.id === late && item.state === 'ok');
       });
       const { sha256 } = await visitor.download(late);
-      equal(sha256, createHash('sha256').update(LATE).digest('hex'), 'the hash of the recovered dataset');
+      assertEqual(
+        sha256,
+        createHash('sha256').update(UNREPLICATED_DATASET_TEXT).digest('hex'),
+        'the hash of the recovered dataset',
+      );
       hashes.set(late, sha256);
     });
-    await scene.check(recovery, 'nothing is duplicated and no two items share a number', async () => {
+    await scene.check(recoveryChapter, 'nothing is duplicated and no two items share a number', async () => {
       await eventually('every history item has a unique number', 60_000, async () => {
         const items = await visitor.contents(scene.history);
         return new Set(items.map(({ hid }) => hid)).size === items.length;
       });
       const items = await visitor.contents(scene.history);
-      equal(new Set(items.map((item) => item.id)).size, items.length, 'ids');
-      equal(items.filter(({ name }) => name === 'late').length, 1, 'datasets named "late"');
-      await checkEnds(scene);
+      assertEqual(new Set(items.map((item) => item.id)).size, items.length, 'ids');
+      assertEqual(items.filter(({ name }) => name === 'late').length, 1, 'datasets named "late"');
+      await assertDemoWorkflowResult(scene);
     });
   },
 };

@@ -1,23 +1,24 @@
 /**
  * Epilogue of the guided tour: the drained institution rejoins as a new member, so that three nodes are serving again.
  */
-import { PLACES } from '../network.js';
-import type { Chapter, Scene } from '../scene.js';
+
+import type { DemoChapter, DemoContext } from '../context.js';
+import { DEMO_INSTITUTIONS } from '../network.js';
 
 const SERVE_MS = 90_000;
 
-export const comeBack: Chapter = {
+export const rejoinChapter: DemoChapter = {
   step: '13 return',
   title: 'Uppsala comes back',
   telling: () =>
     'That concludes the tour. To give you a full network to explore, Uppsala rejoins as a new node, with an empty folder, a new key and a new invitation. The drained node has left permanently.',
 
-  async play(scene: Scene): Promise<void> {
-    await scene.check(comeBack, 'Uppsala joins again, and three nodes serve', async () => {
-      await scene.network.startNode('uppsala', PLACES.uppsala);
+  async play(scene: DemoContext): Promise<void> {
+    await scene.check(rejoinChapter, 'Uppsala joins again, and three nodes serve', async () => {
+      await scene.network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
       await scene.network.join('uppsala');
-      await scene.serving(Object.keys(PLACES).length, SERVE_MS);
+      await scene.serving(Object.keys(DEMO_INSTITUTIONS).length, SERVE_MS);
     });
-    await scene.check(comeBack, "all of the user's data is safe", () => scene.untilSafe(scene.home()[0]));
+    await scene.check(rejoinChapter, "all of the user's data is safe", () => scene.untilSafe(scene.home()[0]));
   },
 };

@@ -1,33 +1,40 @@
 /**
  * Validates `--input NAME=VALUE` arguments and plans the uploads, before anything is sent. All file access goes through
- * `Disk`.
+ * `InputFileSystem`.
  */
 import { basename, join } from 'node:path';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
-import { isInput } from '../../../node/workflows/check.js';
+import { isInputStepType } from '../../../node/workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../../node/workflows/definition.js';
-import { inputRules } from '../../../node/workflows/invocations/input-rules.js';
-import { checkedValue } from '../../../node/workflows/invocations/input-value.js';
+import { getInputConstraints } from '../../../node/workflows/invocations/input-rules.js';
+import { validateWorkflowInputValue } from '../../../node/workflows/invocations/input-value.js';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { workflowCommandErrors } from './errors.js';
 
-export interface Disk {
+export interface InputFileSystem {
   kindOf(path: string): 'file' | 'folder' | undefined;
   /** Returns the sorted names of a folder's entries. */
   list(folder: string): string[];
 }
 
-export interface PlannedElement {
+export interface PlannedCollectionElement {
   name: string;
   /** The element's file path, or its child elements if it is a nested collection. */
-  of: string | PlannedElement[];
+  of: string | PlannedCollectionElement[];
 }
 
 /** A validated workflow input: a value, a file or a collection. `step` is the index of the input step. */
 export type PlannedInput =
   | { step: number; kind: 'value'; value: JsonValue }
   | { step: number; kind: 'file'; path: string; datatype?: string }
-  | { step: number; kind: 'collection'; name: string; type: string; elements: PlannedElement[]; datatype?: string };
+  | {
+      step: number;
+      kind: 'collection';
+      name: string;
+      type: string;
+      elements: PlannedCollectionElement[];
+      datatype?: string;
+    };
 
 interface Input {
   index: number;
@@ -43,19 +50,19 @@ const NAMES_SHOWN_MAX = 50;
  * Matches --input and --datatype arguments to the workflow's inputs and validates them.
  * @throws `workflow-command/…`, or `invocations/cannot-run` for a value of the wrong type
  */
-export function planInputs(
+export function planWorkflowInputs(
   definition: WorkflowDefinition,
   given: readonly string[],
-  disk: Disk,
+  disk: InputFileSystem,
   datatypes: readonly string[] = [],
 ): PlannedInput[] {
-  const inputs = inputsOf(definition);
+  const inputs = listInputSteps(definition);
   const values = new Map<Input, string[]>();
   for (const text of given) {
     const { input, value } = parseAssignment(inputs, text);
     values.set(input, [...(values.get(input) ?? []), value]);
   }
-  const missing = inputs.filter((input) => !values.has(input) && isNeeded(input.step));
+  const missing = inputs.filter((input) => !values.has(input) && isInputRequired(input.step));
   if (missing.length > 0) throw workflowCommandErrors('missing-inputs', { names: namesOf(missing) });
   const chosen = new Map<Input, { datatype: string }>();
   for (const text of datatypes) {
@@ -71,18 +78,18 @@ export function planInputs(
   return [...values].map(([input, texts]) => ({ ...planInput(input, texts, disk), ...chosen.get(input) }));
 }
 
-export function inputsOf({ steps }: WorkflowDefinition): Input[] {
+export function listInputSteps({ steps }: WorkflowDefinition): Input[] {
   return steps.flatMap((step, index) =>
-    isInput(step.type) ? [{ index, step, name: step.label ?? String(index + 1) }] : [],
+    isInputStepType(step.type) ? [{ index, step, name: step.label ?? String(index + 1) }] : [],
   );
 }
 
-export function isNeeded(step: WorkflowStep): boolean {
-  const { optional, default: otherwise } = inputRules(step);
+export function isInputRequired(step: WorkflowStep): boolean {
+  const { optional, default: otherwise } = getInputConstraints(step);
   return !optional && otherwise === undefined;
 }
 
-export function collectionTypeOf({ state }: WorkflowStep): string {
+export function chooseInputCollectionType({ state }: WorkflowStep): string {
   const types = String(state.collection_type ?? 'list').split(',');
   return types.find((type) => COLLECTION_TYPES.includes(type)) ?? (types[0] as string);
 }
@@ -108,11 +115,15 @@ function namesOf(inputs: readonly Input[]): string {
   return inputs.length > NAMES_SHOWN_MAX ? `${names.join(', ')}, …` : names.join(', ');
 }
 
-function planInput({ index, step, name }: Input, texts: string[], disk: Disk): PlannedInput {
+function planInput({ index, step, name }: Input, texts: string[], disk: InputFileSystem): PlannedInput {
   const invalid = (reason: string) => workflowCommandErrors('bad-input', { name, reason });
   if (step.type === 'parameter_input') {
     const value = texts.length > 1 ? texts : (texts[0] as string);
-    return { step: index, kind: 'value', value: checkedValue(value, inputRules(step), `"${name}"`) };
+    return {
+      step: index,
+      kind: 'value',
+      value: validateWorkflowInputValue(value, getInputConstraints(step), `"${name}"`),
+    };
   }
   const isCollection = step.type === 'data_collection_input';
   const paths = texts.flatMap((path) => {
@@ -128,11 +139,15 @@ function planInput({ index, step, name }: Input, texts: string[], disk: Disk): P
     if (paths.length > 1) throw invalid('expects exactly one file');
     return { step: index, kind: 'file', path: paths[0] as string };
   }
-  const type = collectionTypeOf(step);
+  const type = chooseInputCollectionType(step);
   return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, invalid) };
 }
 
-function elementsOf(type: string, paths: readonly string[], invalid: (reason: string) => Error): PlannedElement[] {
+function elementsOf(
+  type: string,
+  paths: readonly string[],
+  invalid: (reason: string) => Error,
+): PlannedCollectionElement[] {
   if (type === 'list') {
     const names = elementNames(paths.map((path) => basename(path)));
     return unique(
@@ -148,7 +163,7 @@ function elementsOf(type: string, paths: readonly string[], invalid: (reason: st
     return pair(paths[0] as string, paths[1] as string);
   }
   if (paths.length % 2 !== 0) throw invalid(`expects pairs of files, but was given an odd number (${paths.length})`);
-  const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedElement => {
+  const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedCollectionElement => {
     const [forward, reverse] = [paths[2 * at] as string, paths[2 * at + 1] as string];
     const name = pairName(stem(basename(forward)), stem(basename(reverse)));
     if (name === undefined) {
@@ -161,7 +176,7 @@ function elementsOf(type: string, paths: readonly string[], invalid: (reason: st
   return unique(pairs, invalid);
 }
 
-function pair(forward: string, reverse: string): PlannedElement[] {
+function pair(forward: string, reverse: string): PlannedCollectionElement[] {
   return [
     { name: 'forward', of: forward },
     { name: 'reverse', of: reverse },
@@ -189,7 +204,7 @@ function stem(file: string): string {
   return file.replace(/(?<=.)\.(?:gz|bz2|xz|zip)$/i, '').replace(/(?<=.)\.[A-Za-z]\w{0,15}$/, '');
 }
 
-function unique(elements: PlannedElement[], invalid: (reason: string) => Error): PlannedElement[] {
+function unique(elements: PlannedCollectionElement[], invalid: (reason: string) => Error): PlannedCollectionElement[] {
   const names = new Set<string>();
   for (const { name } of elements) {
     if (names.has(name)) throw invalid(`was given two files named ${name}`);

@@ -4,29 +4,29 @@
  */
 
 import {
-  environmentsText,
+  formatCondaOutcomes,
+  formatInstallReport,
   installPrograms,
   type NodeFolder,
-  reportText,
 } from '../../../node/commands/tool-admin/shed-offline.js';
 import { openToolbox } from '../../../node/commands/tool-admin/toolbox-offline.js';
 import {
-  installPlanned,
-  plannedInstallations,
-  readinessOf,
-  readinessText,
-  toolsOf,
+  checkWorkflowReadiness,
+  formatWorkflowReadiness,
+  getInstalledWorkflowTools,
+  installWorkflowTools,
+  planWorkflowToolInstalls,
 } from '../../../node/commands/tool-admin/workflow-install.js';
-import { labelOf, shedHost } from '../../../node/toolbox/shed/names.js';
+import { formatRepositoryLabel, shedHost } from '../../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { printableList } from '../../../protocol/runtime/errors.js';
+import { sanitiseListForDisplay } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { columns } from '../../cli/columns.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { formatColumns } from '../../cli/columns.js';
 import { type CommonFlags, printResult } from '../../cli/options.js';
-import { confirm } from '../../cli/prompt.js';
-import { fetching, open, reload } from '../shed-commands.js';
+import { promptConfirmation } from '../../cli/prompt.js';
+import { createDownloadProgress, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
 
 export interface WorkflowInstallFlags extends CommonFlags {
   yes?: boolean;
@@ -42,33 +42,37 @@ export async function installWorkflow(
   signal: AbortSignal,
 ): Promise<number> {
   const { options, folder } = place;
-  const { installer } = await open(place);
-  const progress = fetching(signal);
+  const { installer } = await openShedInstaller(place);
+  const progress = createDownloadProgress(signal);
   const { toolbox } = await openToolbox(options, folder, silentLogger);
-  const planned = plannedInstallations(definition, toolbox, options['tools.sheds'], flags.shed);
+  const planned = planWorkflowToolInstalls(definition, toolbox, options['tools.sheds'], flags.shed);
   if (planned.length > 0) {
-    const rows = planned.map((one) => [labelOf(one), shedHost(one.shed), `${one.tool?.id} ${one.tool?.version}`]);
-    progress.say(`The workflow needs ${counted(planned.length, 'more tool')}:`);
-    for (const line of columns([['REPOSITORY', 'TOOL SHED', 'TOOL'], ...rows])) progress.say(`  ${line}`);
+    const rows = planned.map((one) => [
+      formatRepositoryLabel(one),
+      shedHost(one.shed),
+      `${one.tool?.id} ${one.tool?.version}`,
+    ]);
+    progress.say(`The workflow needs ${pluralise(planned.length, 'more tool')}:`);
+    for (const line of formatColumns([['REPOSITORY', 'TOOL SHED', 'TOOL'], ...rows])) progress.say(`  ${line}`);
     progress.say(`Their repository dependencies${flags.programs ? ' and conda packages' : ''} will be installed too.`);
-    if (!flags.yes) await confirm('The code of these tools will run on this machine. Install them?', signal);
+    if (!flags.yes) await promptConfirmation('The code of these tools will run on this machine. Install them?', signal);
   }
   const install = async () => ({
-    outcomes: await installPlanned(installer, planned, progress),
+    outcomes: await installWorkflowTools(installer, planned, progress),
     environments: flags.programs
-      ? await installPrograms(systemClock, place, (now) => toolsOf(definition, now), progress)
+      ? await installPrograms(systemClock, place, (now) => getInstalledWorkflowTools(definition, now), progress)
       : [],
   });
-  const { outcomes, environments } = await install().finally(() => reload(folder));
-  const readiness = await readinessOf(definition, place);
+  const { outcomes, environments } = await install().finally(() => reloadToolsIfRunning(folder));
+  const readiness = await checkWorkflowReadiness(definition, place);
   const isExact = environments.every(({ state }) => state !== 'failed');
   const isInstalled = isExact && readiness.missingTools.length + readiness.missingPrograms.length === 0;
   const ready = isInstalled && readiness.missingData.length === 0;
   const lines = [
-    ...reportText({ outcomes, tools: [], lacking: [] }),
-    ...environmentsText(environments),
-    ...readinessText(readiness, isExact),
+    ...formatInstallReport({ outcomes, tools: [], lacking: [] }),
+    ...formatCondaOutcomes(environments),
+    ...formatWorkflowReadiness(readiness, isExact),
   ];
-  printResult(flags, { ready, outcomes, environments, ...readiness }, () => lines.map(printableList));
+  printResult(flags, { ready, outcomes, environments, ...readiness }, () => lines.map(sanitiseListForDisplay));
   return isInstalled ? 0 : 1;
 }

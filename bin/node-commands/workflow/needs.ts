@@ -1,13 +1,13 @@
 /** Summarises a workflow's inputs, outputs and tools for `galaxy-node workflow check`. No I/O. */
 
-import type { ToolsFound } from '../../../node/commands/workflows.js';
-import { installCommands } from '../../../node/toolbox/shed/names.js';
+import type { WorkflowToolAvailability } from '../../../node/commands/workflows.js';
+import { buildToolInstallCommands } from '../../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../../node/workflows/definition.js';
-import { inputRules } from '../../../node/workflows/invocations/input-rules.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { collectionTypeOf, inputsOf, isNeeded } from './inputs.js';
+import { getInputConstraints } from '../../../node/workflows/invocations/input-rules.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { chooseInputCollectionType, isInputRequired, listInputSteps } from './inputs.js';
 
-export interface Needs {
+export interface WorkflowIoSummary {
   name: string;
   steps: number;
   /** The workflow's inputs. `number` is the 1-based step number, and `takes` describes the expected value. */
@@ -15,27 +15,35 @@ export interface Needs {
   outputs: string[];
 }
 
-export function needsOf(definition: WorkflowDefinition): Needs {
+export function summarizeWorkflowIo(definition: WorkflowDefinition): WorkflowIoSummary {
   const { name, steps } = definition;
   return {
-    ...{ name, steps: steps.length },
-    inputs: inputsOf(definition).map(({ name: input, index, step }) => {
-      return { name: input, number: index + 1, takes: describeExpectedValue(step), needed: isNeeded(step) };
+    name,
+    steps: steps.length,
+    inputs: listInputSteps(definition).map(({ name: input, index, step }) => {
+      return { name: input, number: index + 1, takes: describeExpectedValue(step), needed: isInputRequired(step) };
     }),
     outputs: steps.flatMap(({ outputs }) => outputs.map(({ label, output }) => label ?? output)),
   };
 }
 
-export function needsText({ name, steps, inputs, outputs, missing, changes }: Needs & ToolsFound): string[] {
+export function formatWorkflowCheck({
+  name,
+  steps,
+  inputs,
+  outputs,
+  missing,
+  changes,
+}: WorkflowIoSummary & WorkflowToolAvailability): string[] {
   return [
-    `${name}: ${counted(steps, 'step')}`,
+    `${name}: ${pluralise(steps, 'step')}`,
     ...inputs.map(({ name: input, takes, needed }) => `  --input "${input}=…"  ${takes}${needed ? '' : ', optional'}`),
     ...(outputs.length > 0 ? [`Outputs: ${outputs.join(', ')}.`] : []),
     ...changes,
     missing.length > 0
       ? `Not installed on this node: ${missing.join(', ')}.`
       : "All of the workflow's tools are installed on this node.",
-    ...installCommands(missing).map((command) => `  ${command}`),
+    ...buildToolInstallCommands(missing).map((command) => `  ${command}`),
     ...(missing.length + changes.length > 0
       ? ['`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.']
       : []),
@@ -43,7 +51,7 @@ export function needsText({ name, steps, inputs, outputs, missing, changes }: Ne
 }
 
 /** Lists the distinct tool versions of a workflow and its subworkflows, except user-defined tools. */
-export function toolsIn(definition: WorkflowDefinition): { id: string; version: string }[] {
+export function listWorkflowToolVersions(definition: WorkflowDefinition): { id: string; version: string }[] {
   const found = new Map<string, { id: string; version: string }>();
   const collect = ({ steps }: WorkflowDefinition) => {
     for (const { tool, subworkflow } of steps) {
@@ -59,11 +67,11 @@ function describeExpectedValue(step: WorkflowStep): string {
   const formats = Array.isArray(step.state.format) ? ` (${step.state.format.join(', ')})` : '';
   if (step.type === 'data_input') return `a file${formats}`;
   if (step.type === 'data_collection_input') {
-    const type = collectionTypeOf(step);
+    const type = chooseInputCollectionType(step);
     const plain = { list: 'files', paired: 'two files: forward, reverse', 'list:paired': 'files, in pairs' }[type];
     return `${plain ?? `a collection of the type ${type}`}${formats}`;
   }
-  const { type, restrictions, default: value } = inputRules(step);
+  const { type, restrictions, default: value } = getInputConstraints(step);
   const choices = restrictions ? `: ${restrictions.join(', ')}` : '';
   return `${type}${choices}${value === undefined ? '' : `; by default ${JSON.stringify(value)}`}`;
 }

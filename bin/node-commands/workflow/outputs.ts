@@ -4,11 +4,11 @@
  */
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FreePaths, fileName } from '../../../node/data/datasets/archive-paths.js';
-import { isInput } from '../../../node/workflows/check.js';
+import { sanitizePathSegment, UniquePathAllocator } from '../../../node/data/datasets/archive-paths.js';
+import { isInputStepType } from '../../../node/workflows/check.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import type { ApiClient } from '../api-client.js';
-import type { InvocationAnswer } from './progress.js';
+import type { InvocationResponse } from './progress.js';
 
 export interface SavedOutput {
   output: string;
@@ -32,15 +32,15 @@ const SAVEABLE_STATES = new Set(['ok', 'empty']);
 const NULL_TYPE = 'expression.json';
 
 /** Returns the marked workflow outputs, or the outputs of every tool step if none are marked. */
-export function outputsOf(
+export function selectOutputsToSave(
   { steps }: WorkflowDefinition,
-  invocation: InvocationAnswer,
+  invocation: InvocationResponse,
 ): { name: string; id: string; isCollection: boolean }[] {
-  const list = (of: Pick<InvocationAnswer, 'outputs' | 'output_collections'>, prefix = '') => [
+  const list = (of: Pick<InvocationResponse, 'outputs' | 'output_collections'>, prefix = '') => [
     ...Object.entries(of.outputs).map(([name, { id }]) => ({ name: prefix + name, id, isCollection: false })),
     ...Object.entries(of.output_collections).map(([name, { id }]) => ({ name: prefix + name, id, isCollection: true })),
   ];
-  if (steps.some(({ type, outputs }) => !isInput(type) && outputs.length > 0)) return list(invocation);
+  if (steps.some(({ type, outputs }) => !isInputStepType(type) && outputs.length > 0)) return list(invocation);
   return invocation.steps.flatMap((step) => {
     const found = steps[step.order_index];
     return found?.type === 'tool' ? list(step, `${step.order_index + 1} ${found.label ?? ''} `.replace('  ', ' ')) : [];
@@ -49,12 +49,12 @@ export function outputsOf(
 
 export async function saveOutputs(
   client: ApiClient,
-  wanted: ReturnType<typeof outputsOf>,
+  wanted: ReturnType<typeof selectOutputsToSave>,
   folder: string,
   onProgress: (done: number, total: number, name: string) => void,
   signal: AbortSignal,
 ): Promise<SavedOutput[]> {
-  const paths = new FreePaths();
+  const paths = new UniquePathAllocator();
   const saved: SavedOutput[] = [];
   const save = async (output: string, parent: string, name: string, id: string, state: string, extension: string) => {
     signal.throwIfAborted();
@@ -62,8 +62,10 @@ export async function saveOutputs(
     if (isSkipped || !SAVEABLE_STATES.has(state)) {
       return saved.push({ output, id, state: isSkipped ? 'skipped' : state, extension });
     }
-    const plain = fileName(name);
-    const ending = plain.toLowerCase().endsWith(`.${extension.toLowerCase()}`) ? '' : `.${fileName(extension)}`;
+    const plain = sanitizePathSegment(name);
+    const ending = plain.toLowerCase().endsWith(`.${extension.toLowerCase()}`)
+      ? ''
+      : `.${sanitizePathSegment(extension)}`;
     const file = join(folder, paths.free(parent, plain, ending));
     mkdirSync(dirname(file), { recursive: true });
     await client.save(id, file, SAVE_MS, signal);
@@ -72,7 +74,7 @@ export async function saveOutputs(
   const visit = async (output: string, parent: string, elements: readonly Element[]): Promise<void> => {
     for (const { element_identifier: name, object } of elements) {
       if (object === null) continue;
-      if (object.elements) await visit(output, `${parent}${fileName(name)}/`, object.elements);
+      if (object.elements) await visit(output, `${parent}${sanitizePathSegment(name)}/`, object.elements);
       else await save(output, parent, name, object.id, object.state ?? '', object.file_ext ?? 'data');
     }
   };
@@ -80,7 +82,7 @@ export async function saveOutputs(
     onProgress(at, wanted.length, name);
     if (isCollection) {
       const { elements } = await client.api<{ elements: Element[] }>(`/api/dataset_collections/${id}`);
-      await visit(name, `${fileName(name)}/`, elements);
+      await visit(name, `${sanitizePathSegment(name)}/`, elements);
     } else {
       const { state, extension } = await client.dataset(id);
       await save(name, '', name, id, state, extension);

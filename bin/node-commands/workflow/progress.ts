@@ -1,8 +1,8 @@
 /** Pure functions that derive an invocation's progress from API responses. */
-import { isInput, nameOfStep } from '../../../node/workflows/check.js';
+import { formatStepName, isInputStepType } from '../../../node/workflows/check.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 
-export interface InvocationAnswer {
+export interface InvocationResponse {
   id: string;
   state: string;
   history_id: string;
@@ -25,12 +25,12 @@ export interface InvocationAnswer {
   messages: { reason: string; workflow_step_id?: unknown; details?: string | null; output_name?: string }[];
 }
 
-export interface StepJobs {
+export interface StepJobStateCounts {
   id: string;
   states: Record<string, number>;
 }
 
-export interface Progress {
+export interface WorkflowRunProgress {
   isOver: boolean;
   /** Whether the invocation has finished and all its jobs succeeded or were skipped. */
   isWell: boolean;
@@ -47,16 +47,16 @@ const ACTIVE_JOB_STATES = new Set(['new', 'resubmitted', 'upload', 'waiting', 'q
 const SUCCESSFUL_JOB_STATES = new Set(['ok', 'skipped']);
 const FINAL_INVOCATION_STATES = new Set(['scheduled', 'completed', 'cancelled', 'failed']);
 
-export function progressOf(
+export function computeRunProgress(
   { steps: definitions }: WorkflowDefinition,
-  { state, steps }: Pick<InvocationAnswer, 'state' | 'steps'>,
-  jobs: readonly StepJobs[],
-): Progress {
-  const isOpen = ({ states }: StepJobs) =>
+  { state, steps }: Pick<InvocationResponse, 'state' | 'steps'>,
+  jobs: readonly StepJobStateCounts[],
+): WorkflowRunProgress {
+  const isOpen = ({ states }: StepJobStateCounts) =>
     Object.entries(states).some(([one, count]) => count > 0 && ACTIVE_JOB_STATES.has(one));
   const open = new Set(jobs.filter(isOpen).map(({ id }) => id));
   const known = new Map(steps.map((step) => [step.order_index, step]));
-  const work = definitions.flatMap((step, index) => (isInput(step.type) ? [] : [{ step, index }]));
+  const work = definitions.flatMap((step, index) => (isInputStepType(step.type) ? [] : [{ step, index }]));
   const undone = work.filter(({ index }) => {
     const found = known.get(index);
     if (found === undefined || found.state === 'new') return !FINAL_INVOCATION_STATES.has(state);
@@ -72,15 +72,15 @@ export function progressOf(
     isWell: isOver && isWell && (state === 'scheduled' || state === 'completed'),
     done: isOver ? work.length : work.length - undone.length,
     total: work.length,
-    at: isOver ? undefined : first ? nameOfStep(first.index, first.step) : 'subworkflow steps',
+    at: isOver ? undefined : first ? formatStepName(first.index, first.step) : 'subworkflow steps',
     waiting: work
       .filter(({ step, index }) => step.type === 'pause' && known.get(index)?.state === 'new')
-      .map(({ step, index }) => nameOfStep(index, step)),
+      .map(({ step, index }) => formatStepName(index, step)),
   };
 }
 
 /** Formats the messages that explain why an invocation stopped. */
-export function reasonsOf({ messages }: Pick<InvocationAnswer, 'messages'>): string[] {
+export function formatInvocationMessages({ messages }: Pick<InvocationResponse, 'messages'>): string[] {
   return messages.map(({ reason, workflow_step_id: step, details, output_name: output }) => {
     const place = typeof step === 'number' ? `step ${step + 1}: ` : '';
     return `${place}${reason.replaceAll('_', ' ')}${output ? ` "${output}"` : ''}${details ? `: ${details}` : ''}`;
@@ -88,7 +88,7 @@ export function reasonsOf({ messages }: Pick<InvocationAnswer, 'messages'>): str
 }
 
 /** The last line of a job's error output, without the frames of a stack trace, which do not name the cause. */
-export function lastMessage(stderr: string): string | undefined {
+export function findLastErrorLine(stderr: string): string | undefined {
   const isFiller = (line: string) => /^(?:\s*$|\s+at |\s+\.{3} \d+ more|Execution halted|Calls: )/.test(line);
   return stderr
     .split('\n')

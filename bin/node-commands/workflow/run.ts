@@ -5,19 +5,26 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { CommandSession } from '../../../node/commands/workflows.js';
-import { uuidFrom } from '../../../node/formats/uuid.js';
+import { deriveUuidFromText } from '../../../node/formats/uuid.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
-import { writeGa } from '../../../node/workflows/ga.js';
+import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { callControl } from '../../../protocol/runtime/control.js';
 import type { ProgressBar } from '../../cli/progress.js';
 import { ApiClient, RequestFailed } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
-import type { PlannedElement, PlannedInput } from './inputs.js';
-import { outputsOf, type SavedOutput, saveOutputs } from './outputs.js';
-import { type InvocationAnswer, lastMessage, type Progress, progressOf, reasonsOf, type StepJobs } from './progress.js';
+import type { PlannedCollectionElement, PlannedInput } from './inputs.js';
+import { type SavedOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
+import {
+  computeRunProgress,
+  findLastErrorLine,
+  formatInvocationMessages,
+  type InvocationResponse,
+  type StepJobStateCounts,
+  type WorkflowRunProgress,
+} from './progress.js';
 
-export interface WorkflowWish {
+export interface WorkflowRunRequest {
   definition: WorkflowDefinition;
   inputs: readonly PlannedInput[];
   user: string | undefined;
@@ -26,7 +33,7 @@ export interface WorkflowWish {
   output: string | undefined;
 }
 
-export interface WorkflowRun {
+export interface WorkflowRunResult {
   ok: boolean;
   invocation: string;
   workflow: string;
@@ -40,7 +47,7 @@ export interface WorkflowRun {
   problems: string[];
 }
 
-export interface Telling {
+export interface WorkflowRunReporter {
   bar(title: string, unit: 'bytes' | 'steps'): ProgressBar;
   say(line: string): void;
 }
@@ -57,10 +64,10 @@ const NESTING_MAX = 20;
  */
 export async function runWorkflow(
   folder: string,
-  wish: WorkflowWish,
-  telling: Telling,
+  wish: WorkflowRunRequest,
+  telling: WorkflowRunReporter,
   signal: AbortSignal,
-): Promise<WorkflowRun> {
+): Promise<WorkflowRunResult> {
   if (wish.output !== undefined) requireEmpty(wish.output);
   const session = (await callControl(folder, 'session', { login: wish.user ?? null })) as CommandSession;
   const client = new ApiClient(session.url);
@@ -85,8 +92,8 @@ class WorkflowRunner {
 
   constructor(
     private readonly client: ApiClient,
-    private readonly request: WorkflowWish,
-    private readonly reporter: Telling,
+    private readonly request: WorkflowRunRequest,
+    private readonly reporter: WorkflowRunReporter,
     private readonly signal: AbortSignal,
   ) {
     this.aborted = new Promise((_resolve, reject) => {
@@ -95,25 +102,31 @@ class WorkflowRunner {
     this.aborted.catch(() => {});
   }
 
-  async run(): Promise<WorkflowRun> {
+  async run(): Promise<WorkflowRunResult> {
     const { definition, output, history: name } = this.request;
     const workflow = await this.importWorkflow();
     const { id: history } = await this.post<{ id: string }>('/api/histories', { name: name ?? definition.name });
     const inputs = await this.uploadInputs(history);
     this.signal.throwIfAborted();
     const invocation = await this.post<{ id: string }>(`/api/workflows/${workflow}/invocations`, {
-      ...{ history_id: history, inputs, inputs_by: 'step_index' },
+      history_id: history,
+      inputs,
+      inputs_by: 'step_index',
       // Allow other tool versions. The substitutions were already reported to the user.
       require_exact_tool_versions: false,
     });
     const progress = await this.waitForInvocation(invocation.id);
     const ended = await this.details(invocation.id);
     return {
-      ...{ ok: progress.isWell, invocation: invocation.id, workflow, history, state: ended.state },
+      ok: progress.isWell,
+      invocation: invocation.id,
+      workflow,
+      history,
+      state: ended.state,
       url: new URL(`/workflows/invocations/${invocation.id}`, this.client.base).toString(),
       outputs: output === undefined ? [] : await this.downloadOutputs(ended, output),
       values: ended.output_values,
-      problems: progress.isWell ? [] : [...reasonsOf(ended), ...(await this.failures(invocation.id))],
+      problems: progress.isWell ? [] : [...formatInvocationMessages(ended), ...(await this.failures(invocation.id))],
     };
   }
 
@@ -122,13 +135,13 @@ class WorkflowRunner {
    */
   private async importWorkflow(): Promise<string> {
     const { definition } = this.request;
-    const uuid = uuidFrom(`file:${JSON.stringify(writeGa(definition))}`);
+    const uuid = deriveUuidFromText(`file:${JSON.stringify(serializeGaWorkflow(definition))}`);
     const known = await this.client.fetch(`/api/workflows/${uuid}`);
     if (known.status === 200) {
       const { id, version, deleted } = known.json<{ id: string; version: number; deleted: boolean }>();
       if (version === 0 && !deleted) return id;
     }
-    const workflow = writeGa({ ...definition, uuid });
+    const workflow = serializeGaWorkflow({ ...definition, uuid });
     return (await this.post<{ id: string }>('/api/workflows', { workflow })).id;
   }
 
@@ -140,7 +153,10 @@ class WorkflowRunner {
         inputs[input.step] = { src: 'hda', id: await this.upload(history, input.path, input.datatype) };
       else {
         const created = await this.post<{ id: string }>('/api/dataset_collections', {
-          ...{ history_id: history, name: input.name, collection_type: input.type, hide_source_items: true },
+          history_id: history,
+          name: input.name,
+          collection_type: input.type,
+          hide_source_items: true,
           // The datasets are already in this history, so copying them would create duplicates.
           copy_elements: false,
           element_identifiers: await this.elements(history, input.elements, input.datatype),
@@ -151,7 +167,11 @@ class WorkflowRunner {
     return inputs;
   }
 
-  private async elements(history: string, planned: readonly PlannedElement[], datatype?: string): Promise<object[]> {
+  private async elements(
+    history: string,
+    planned: readonly PlannedCollectionElement[],
+    datatype?: string,
+  ): Promise<object[]> {
     const created: object[] = [];
     for (const { name, of } of planned) {
       if (typeof of === 'string') created.push({ name, src: 'hda', id: await this.upload(history, of, datatype) });
@@ -186,7 +206,7 @@ class WorkflowRunner {
     }
   }
 
-  private async waitForInvocation(id: string): Promise<Progress> {
+  private async waitForInvocation(id: string): Promise<WorkflowRunProgress> {
     const bar = this.reporter.bar('running', 'steps');
     const reported = new Set<string>();
     try {
@@ -194,8 +214,8 @@ class WorkflowRunner {
         const startedAt = systemClock.monotonic();
         // Fetch the invocation first, so that the job summary covers every step that it lists.
         const invocation = await this.details(id);
-        const jobs = await this.client.api<StepJobs[]>(`/api/invocations/${id}/step_jobs_summary`);
-        const progress = progressOf(this.request.definition, invocation, jobs);
+        const jobs = await this.client.api<StepJobStateCounts[]>(`/api/invocations/${id}/step_jobs_summary`);
+        const progress = computeRunProgress(this.request.definition, invocation, jobs);
         bar.update(progress.done, progress.total, progress.at ?? 'all steps');
         if (progress.isOver) return progress;
         for (const step of progress.waiting) {
@@ -223,9 +243,9 @@ class WorkflowRunner {
     }
   }
 
-  private async downloadOutputs(invocation: InvocationAnswer, folder: string): Promise<SavedOutput[]> {
+  private async downloadOutputs(invocation: InvocationResponse, folder: string): Promise<SavedOutput[]> {
     const bar = this.reporter.bar('writing', 'steps');
-    const wanted = outputsOf(this.request.definition, invocation);
+    const wanted = selectOutputsToSave(this.request.definition, invocation);
     try {
       const saved = await saveOutputs(
         this.client,
@@ -249,15 +269,15 @@ class WorkflowRunner {
       if (inner && depth < NESTING_MAX) found.push(...(await this.failures(inner, depth + 1)));
       for (const job of jobs.filter(({ state }) => state === 'error').slice(0, FAILED_SHOWN_MAX - found.length)) {
         const { stderr = '' } = await this.client.api<{ stderr?: string }>(`/api/jobs/${job.id}?full=true`);
-        const last = lastMessage(stderr);
+        const last = findLastErrorLine(stderr);
         found.push(`step ${index + 1}, ${job.tool_id}, failed${last ? `: ${last}` : ''}`);
       }
     }
     return found;
   }
 
-  private details(id: string, query = ''): Promise<InvocationAnswer> {
-    return this.client.api<InvocationAnswer>(`/api/invocations/${id}${query}`);
+  private details(id: string, query = ''): Promise<InvocationResponse> {
+    return this.client.api<InvocationResponse>(`/api/invocations/${id}${query}`);
   }
 
   private post<T>(path: string, json: object): Promise<T> {

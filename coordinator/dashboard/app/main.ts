@@ -1,4 +1,4 @@
-/** This folder is the operator dashboard's browser app (docs/DASHBOARD.md). This file is its entry point. */
+/** This folder is the operator dashboard's browser app (docs/operate/dashboard.md). This file is its entry point. */
 import { createApp } from 'vue';
 import OperatorApp from './operator-app.vue';
 import './styles/theme.css';

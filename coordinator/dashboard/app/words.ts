@@ -1,10 +1,10 @@
 /** Number and time formatting for the dashboard. Times are in the browser's time zone. */
 
 import type { ReportInfo } from '../../../protocol/ops/usage/report.js';
-import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import type { MapCoordinates } from '../../watch/views.js';
 
-export { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
+export { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
 export type Unit = ReportInfo['plot']['unit'];
 
 const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
@@ -19,8 +19,8 @@ export const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.
 export const columnTitle = (name: string) => capitalise(name.replaceAll('_', ' '));
 
 export function formatWithUnit(value: number, unit: Unit): string {
-  if (unit === 'bytes') return inBytes(value);
-  if (unit === 'seconds') return value < 90 ? `${formatCount(value)} s` : inTime(value * 1000);
+  if (unit === 'bytes') return formatBytes(value);
+  if (unit === 'seconds') return value < 90 ? `${formatCount(value)} s` : formatDuration(value * 1000);
   return unit === 'percent' ? `${formatCount(value)} %` : formatCount(value);
 }
 

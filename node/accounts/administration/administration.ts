@@ -1,15 +1,15 @@
-/** Lists, disables and purges users for this node's administrators. See docs/decisions/079-administrators.md. */
-import { draftOf } from '../../../protocol/account/entries.js';
+/** Lists, disables and purges users for this node's administrators. See docs/design/decisions/079-administrators.md. */
+import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
 import { readJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
-import { isUnverified } from '../admission/admission.js';
-import { nextCutoff } from '../auth/revocations.js';
-import { isRevoked, type Session, sessionCutoff } from '../auth/session.js';
+import { isEmailUnverified } from '../admission/admission.js';
+import { getNextSessionCutoff } from '../auth/revocations.js';
+import { getSessionsNotBefore, isSessionRevoked, type Session } from '../auth/session.js';
 import { accountErrors } from '../errors.js';
 
-export interface AdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock' | 'store'> {
+export interface UserAdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock' | 'store'> {
   accounts: Accounts;
 }
 
@@ -22,8 +22,8 @@ export interface UserFilter {
 
 const LISTED_MAX = 1000;
 
-export class Administration {
-  constructor(private readonly deps: AdministrationDeps) {}
+export class UserAdministration {
+  constructor(private readonly deps: UserAdministrationDeps) {}
 
   /**
    * Returns a user whose home is this node or who belongs to this institution.
@@ -36,7 +36,7 @@ export class Administration {
       : accounts.viewOf(account));
     const record = view.get('account', account);
     if (record === undefined) throw accountErrors('not-found', { id: account });
-    return { view, record: redacted(record) };
+    return { view, record: redactIfPurged(record) };
   }
 
   /** Returns the account records of the given users, omitting users that this node does not administer. */
@@ -46,7 +46,7 @@ export class Administration {
     const records: AccountRecord[] = [];
     for (const id of users.filter((one) => accounts.isHome(one) || isRemote?.(one))) {
       const record = (await this.deps.accountLog.view(id, { inPassing: true })).get('account', id);
-      if (record !== undefined) records.push(redacted(record));
+      if (record !== undefined) records.push(redactIfPurged(record));
     }
     return records;
   }
@@ -56,7 +56,7 @@ export class Administration {
     const { accounts } = this.deps;
     const found: AccountRecord[] = [];
     for await (const user of accounts.homed.users(await accounts.remote.fetchAll())) {
-      const record = redacted(user.record);
+      const record = redactIfPurged(user.record);
       if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
       found.push(record);
       if (found.length >= LISTED_MAX) break;
@@ -72,7 +72,7 @@ export class Administration {
     const { accounts } = this.deps;
     const source = (await accounts.remote.has(account)) ? accounts.remote : this.deps.accountLog;
     const record = (await source.view(account)).get('account', account);
-    if (record && isUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
+    if (record && isEmailUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
     await accounts.admins.grant(account);
   }
 
@@ -84,7 +84,7 @@ export class Administration {
     const { accounts } = this.deps;
     if (!accounts.isAdmin(account) || (await accounts.remote.isGuest(user))) return false;
     const view = await (accounts.isHome(account) ? this.deps.accountLog : accounts.remote).view(account);
-    return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
+    return view.get('account', account)?.deleted !== true && !isSessionRevoked({ account, id, issuedAt, cutoff }, view);
   }
 
   /**
@@ -95,8 +95,8 @@ export class Administration {
     const { accounts, accountLog } = this.deps;
     const { purged, email } = await accounts.record(account);
     if (purged && !deleted) throw accountErrors('is-purged', { email });
-    const cutoff = deleted ? { sessionsNotBefore: await nextCutoff(this.deps, account, 1) } : {};
-    await accountLog.append(account, () => [draftOf('account.updated', { id: account, deleted, ...cutoff })]);
+    const cutoff = deleted ? { sessionsNotBefore: await getNextSessionCutoff(this.deps, account, 1) } : {};
+    await accountLog.append(account, () => [createDraftEntry('account.updated', { id: account, deleted, ...cutoff })]);
   }
 
   /**
@@ -109,16 +109,19 @@ export class Administration {
     await accounts.viewOf(account);
     const row = { ns: NODE_NAMESPACE.disabledGuests, key: account };
     const ownCutoff = readJson<number>(await store.get(row.ns, row.key));
-    const sessionsNotBefore = await nextCutoff(this.deps, account, 1);
+    const sessionsNotBefore = await getNextSessionCutoff(this.deps, account, 1);
     await accountLog.append(account, (view) => {
       const record = view.get('account', account);
       if (deleted === (record?.deleted ?? false)) return [];
       if (deleted) {
-        const drafts = [draftOf('account.updated', { id: account, deleted, sessionsNotBefore })];
+        const drafts = [createDraftEntry('account.updated', { id: account, deleted, sessionsNotBefore })];
         return { drafts, also: [{ ...row, value: JSON.stringify(sessionsNotBefore) }] };
       }
-      if (record?.purged || ownCutoff !== sessionCutoff(view)) throw accountErrors('other-institution');
-      return { drafts: [draftOf('account.updated', { id: account, deleted })], also: [{ ...row, delete: true }] };
+      if (record?.purged || ownCutoff !== getSessionsNotBefore(view)) throw accountErrors('other-institution');
+      return {
+        drafts: [createDraftEntry('account.updated', { id: account, deleted })],
+        also: [{ ...row, delete: true }],
+      };
     });
   }
 
@@ -132,7 +135,7 @@ export class Administration {
     if (!deleted) throw accountErrors('not-deleted', { email });
     await accounts.keys.revokeAll(account);
     await accounts.identities.unlink(account);
-    await accountLog.append(account, () => [draftOf('account.purged', { id: account })]);
+    await accountLog.append(account, () => [createDraftEntry('account.purged', { id: account })]);
   }
 
   /** Removes an erased account from this node's administrators, roles, groups and quotas. */
@@ -147,7 +150,7 @@ export class Administration {
 }
 
 /** Replaces a purged account's name, address and preferences with placeholders. Other records are unchanged. */
-export function redacted(record: AccountRecord): AccountRecord {
+export function redactIfPurged(record: AccountRecord): AccountRecord {
   const username = `purged-${record.id}`;
   return record.purged ? { ...record, username, email: `${username}@purged.invalid`, preferences: {} } : record;
 }

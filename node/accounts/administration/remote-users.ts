@@ -1,6 +1,6 @@
 /**
  * Administers this institution's users whose home is another node. Reads use a verified copy of the account log;
- * changes are sent to the home node. See docs/decisions/079-administrators.md.
+ * changes are sent to the home node. See docs/design/decisions/079-administrators.md.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { UserAction } from '../../../protocol/calls/administration.js';
@@ -10,7 +10,7 @@ import { hashApiKey } from '../auth/api-keys.js';
 import type { Directory } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
-export interface UserHomes {
+export interface UserHomeClient {
   isOwnUser(account: string): Promise<boolean>;
   /** Whether the user belongs to another institution that still has a node. */
   isAdministeredElsewhere(account: string): Promise<boolean>;
@@ -29,7 +29,7 @@ export interface RemoteUsersDeps {
   leases: LeaseSource;
   directory: Pick<Directory, 'byKeyHash'>;
   /** Returns the client for users' home nodes. Undefined while the node is standalone or stopped. */
-  userHomes?: () => UserHomes | undefined;
+  userHomes?: () => UserHomeClient | undefined;
 }
 
 export class RemoteUsers {
@@ -84,7 +84,7 @@ export class RemoteUsers {
     if (await this.isGuest(account)) throw accountErrors('other-institution');
   }
 
-  private homes(): UserHomes {
+  private homes(): UserHomeClient {
     const homes = this.deps.userHomes?.();
     if (homes === undefined) throw accountErrors('elsewhere');
     return homes;

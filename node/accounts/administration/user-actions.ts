@@ -1,20 +1,20 @@
 /** Carries out an administrator's action on an account, at this node or at the account's home. */
 import { type UserAction, type UserActionResult, userActionResults } from '../../../protocol/calls/administration.js';
-import { parse } from '../../../protocol/wire/rpc.js';
+import { validateWireMessage } from '../../../protocol/wire/rpc.js';
 import type { Accounts } from '../accounts.js';
 import type { AuditLog } from '../audit-log.js';
-import type { WhenHere } from '../auth/account-keys.js';
-import type { PasswordLinks } from '../auth/password-links.js';
+import type { WaitForLocalAccount } from '../auth/account-keys.js';
+import type { PasswordResetLinks } from '../auth/password-links.js';
 import { accountErrors } from '../errors.js';
 import type { Notifications } from '../notifications/notifications.js';
-import { type PurgeDeps, purgeUser } from '../purge-user.js';
+import { type PurgeUserDeps, purgeUser } from '../purge-user.js';
 import type { RemoteUsers } from './remote-users.js';
 
 /** Services for administrative actions on users. Callers may omit those that their action does not need. */
 export interface UserActionDeps {
   accounts: Accounts;
-  histories?: PurgeDeps['histories'] | undefined;
-  passwords?: Pick<PasswordLinks, 'issue'>;
+  histories?: PurgeUserDeps['histories'] | undefined;
+  passwords?: Pick<PasswordResetLinks, 'issue'>;
   notifications?: Pick<Notifications, 'send'>;
 }
 
@@ -22,14 +22,14 @@ export interface UserActionDeps {
  * Runs an administrative action on the user's home node. `actor` is the requesting account, if any.
  * @throws the action's errors, `accounts/other-institution`
  */
-export async function actOnUser<A extends UserAction>(
+export async function runUserAction<A extends UserAction>(
   deps: UserActionDeps,
   account: string,
   action: A,
   actor?: string,
 ): Promise<UserActionResult<A>> {
   const { remote } = deps.accounts;
-  if (await remote.has(account)) return actAtHome(remote, account, action);
+  if (await remote.has(account)) return sendUserActionToHome(remote, account, action);
   const act = actor !== account && (await remote.isGuest(account)) ? runOnHostedUser : runLocally;
   return (await act(deps, account, action)) as UserActionResult<A>;
 }
@@ -50,16 +50,20 @@ async function runOnHostedUser(
   return runLocally(deps, account, action);
 }
 
-export async function actAtHome<A extends UserAction>(
+export async function sendUserActionToHome<A extends UserAction>(
   remote: Pick<RemoteUsers, 'send'>,
   account: string,
   action: A,
 ): Promise<UserActionResult<A>> {
-  return parse('account', userActionResults[action.type], await remote.send(account, action)) as UserActionResult<A>;
+  return validateWireMessage(
+    'account',
+    userActionResults[action.type],
+    await remote.send(account, action),
+  ) as UserActionResult<A>;
 }
 
 interface HomeDeps extends UserActionDeps {
-  homes: { whenHere: WhenHere };
+  homes: { whenHere: WaitForLocalAccount };
   audit: Pick<AuditLog, 'record'>;
   institutionOf(account: string): Promise<string | undefined>;
 }
@@ -68,7 +72,7 @@ interface HomeDeps extends UserActionDeps {
  * Handles a user action sent by another node. `institution` comes from the calling node's credential.
  * @throws `accounts/other-institution`
  */
-export async function actForInstitution(
+export async function handleRemoteUserAction(
   deps: HomeDeps,
   institution: string | undefined,
   account: string,

@@ -4,27 +4,27 @@
  * replicate it unchanged. No route lets a user choose the name of a preference.
  */
 import { hash } from 'node:crypto';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { AuditLog } from '../audit-log.js';
 import {
-  type AddressSource,
   type AdmissionRequest,
   type AdmissionRules,
-  NO_RULES,
+  type EmailAddressSource,
+  getAdmissionError,
   needsVerification,
-  refusalOf,
+  OPEN_ADMISSION_RULES,
 } from './policy.js';
 
-export const RESERVED_PREFERENCES = 'admission:';
-const UNVERIFIED = `${RESERVED_PREFERENCES}unverified`;
+export const RESERVED_PREFERENCE_PREFIX = 'admission:';
+const UNVERIFIED = `${RESERVED_PREFERENCE_PREFIX}unverified`;
 
-export type PendingStep = 'verify-email' | 'accept-terms';
+export type PendingAdmissionStep = 'verify-email' | 'accept-terms';
 type WithPreferences = Pick<AccountRecord, 'preferences'>;
 
-export interface AdmissionDeps {
+export interface UserAdmissionDeps {
   accountLog: Pick<AccountLog, 'append'>;
   clock: Clock;
   audit?: Pick<AuditLog, 'record'> | undefined;
@@ -32,33 +32,33 @@ export interface AdmissionDeps {
   isOwnUser?: (account: string) => boolean;
 }
 
-export class Admission {
+export class UserAdmission {
   /** `rules` is read at each decision, because options change while the node runs. */
   constructor(
-    private readonly deps: AdmissionDeps,
-    readonly rules: AdmissionRules = NO_RULES,
+    private readonly deps: UserAdmissionDeps,
+    readonly rules: AdmissionRules = OPEN_ADMISSION_RULES,
   ) {}
 
   /** Throws if the admission policy rejects the request. `account` is omitted for a sign-up. */
   require(request: AdmissionRequest, account?: string): void {
-    const rejection = refusalOf(this.rulesFor(account), request);
+    const rejection = getAdmissionError(this.rulesFor(account), request);
     if (rejection !== undefined) throw rejection;
   }
 
   allowsPassword(account: string): boolean {
-    return refusalOf(this.rulesFor(account), { action: 'use-password' }) === undefined;
+    return getAdmissionError(this.rulesFor(account), { action: 'use-password' }) === undefined;
   }
 
   /** The entries that must be written together with a new account. */
-  draftsForNew(account: string, source: AddressSource): Draft[] {
+  draftsForNew(account: string, source: EmailAddressSource): DraftEntry[] {
     return needsVerification(this.rules, source) ? [preferenceDraft(account, { [UNVERIFIED]: true })] : [];
   }
 
   awaitsVerification(record: WithPreferences): boolean {
-    return this.rules['accounts.verifyEmail'] && isUnverified(record);
+    return this.rules['accounts.verifyEmail'] && isEmailUnverified(record);
   }
 
-  pendingStep(record: WithPreferences): PendingStep | undefined {
+  pendingStep(record: WithPreferences): PendingAdmissionStep | undefined {
     if (this.awaitsVerification(record)) return 'verify-email';
     const url = this.rules['accounts.termsUrl'];
     return url === null || record.preferences[termsPreference(url)] ? undefined : 'accept-terms';
@@ -77,7 +77,7 @@ export class Admission {
    * institution's provider and no address in its domains.
    */
   private rulesFor(account: string | undefined): AdmissionRules {
-    return account === undefined || (this.deps.isOwnUser?.(account) ?? true) ? this.rules : NO_RULES;
+    return account === undefined || (this.deps.isOwnUser?.(account) ?? true) ? this.rules : OPEN_ADMISSION_RULES;
   }
 
   private async save(account: string, action: string, preferences: JsonObject): Promise<void> {
@@ -87,7 +87,7 @@ export class Admission {
 }
 
 /** Whether the account's e-mail address is unconfirmed. False if no verification was required at sign-up. */
-export function isUnverified({ preferences }: WithPreferences): boolean {
+export function isEmailUnverified({ preferences }: WithPreferences): boolean {
   return preferences[UNVERIFIED] === true;
 }
 
@@ -95,9 +95,9 @@ export function isUnverified({ preferences }: WithPreferences): boolean {
  * Returns the preference key that records acceptance of the terms at `url`. Different nodes may have different terms.
  */
 function termsPreference(url: string): string {
-  return `${RESERVED_PREFERENCES}terms:${hash('sha256', url).slice(0, 16)}`;
+  return `${RESERVED_PREFERENCE_PREFIX}terms:${hash('sha256', url).slice(0, 16)}`;
 }
 
-function preferenceDraft(id: string, preferences: JsonObject): Draft {
+function preferenceDraft(id: string, preferences: JsonObject): DraftEntry {
   return { type: 'account.updated', payload: { id, preferences } };
 }

@@ -9,8 +9,8 @@ import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { checkEmail } from '../account-rules.js';
 import type { Accounts } from '../accounts.js';
-import type { Sealer } from '../auth/api-keys.js';
-import { Attempts } from '../auth/attempts.js';
+import type { SecretCipher } from '../auth/api-keys.js';
+import { SignInThrottle } from '../auth/attempts.js';
 import { accountErrors } from '../errors.js';
 import type { Mail } from '../mail/mail.js';
 
@@ -22,16 +22,16 @@ const linkContent = z.object({ email: z.string(), currentEmail: z.string(), unti
 export interface EmailVerificationDeps {
   accounts: Pick<Accounts, 'record' | 'administration' | 'rename' | 'byLogin' | 'admission'>;
   mail: Pick<Mail, 'send'>;
-  sealer: Pick<Sealer, 'seal' | 'open'>;
+  sealer: Pick<SecretCipher, 'seal' | 'open'>;
   url: () => string;
   clock: Clock;
 }
 
 export class EmailVerification {
-  private readonly attempts: Attempts;
+  private readonly attempts: SignInThrottle;
 
   constructor(private readonly deps: EmailVerificationDeps) {
-    this.attempts = new Attempts(deps);
+    this.attempts = new SignInThrottle(deps);
   }
 
   /**

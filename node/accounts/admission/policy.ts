@@ -14,7 +14,7 @@ export interface AdmissionRules {
   'mail.server': string | null;
 }
 
-export const NO_RULES: AdmissionRules = {
+export const OPEN_ADMISSION_RULES: AdmissionRules = {
   allowRegistration: true,
   'accounts.providerOnly': false,
   'accounts.emailDomains': null,
@@ -24,10 +24,10 @@ export const NO_RULES: AdmissionRules = {
 };
 
 /** The source of an e-mail address. A `verifying-provider` also stated that it has verified the address. */
-export type AddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
+export type EmailAddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
 
 export type AdmissionRequest =
-  | { action: 'sign-up' | 'change-email'; email: string; source: AddressSource }
+  | { action: 'sign-up' | 'change-email'; email: string; source: EmailAddressSource }
   | { action: 'use-password' | 'unlink-identity' };
 
 export const emailDomain = z
@@ -36,7 +36,7 @@ export const emailDomain = z
   .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
 
 /** Returns the error with which the rules reject a request, or undefined. Administrators may assign any address. */
-export function refusalOf(rules: AdmissionRules, request: AdmissionRequest): DomainError | undefined {
+export function getAdmissionError(rules: AdmissionRules, request: AdmissionRequest): DomainError | undefined {
   const providerOnly = rules['accounts.providerOnly'];
   if (!('email' in request)) return providerOnly ? accountErrors('provider-only') : undefined;
   const { action, email, source } = request;
@@ -49,14 +49,14 @@ export function refusalOf(rules: AdmissionRules, request: AdmissionRequest): Dom
 }
 
 /** Whether an address must be confirmed with a mailed link. */
-export function needsVerification(rules: AdmissionRules, source: AddressSource): boolean {
+export function needsVerification(rules: AdmissionRules, source: EmailAddressSource): boolean {
   if (!rules['accounts.verifyEmail'] || rules['mail.server'] === null) return false;
   // Some providers let users type any address, which matters when the address decides who is admitted.
   return source === 'user' || (source === 'provider' && rules['accounts.emailDomains'] !== null);
 }
 
 /** Whether any admission rule is set that anonymous use would bypass. */
-export function restrictsUsers(rules: AdmissionRules): boolean {
+export function hasAdmissionRestrictions(rules: AdmissionRules): boolean {
   return (
     rules['accounts.providerOnly'] || rules['accounts.emailDomains'] !== null || rules['accounts.termsUrl'] !== null
   );

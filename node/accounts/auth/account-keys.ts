@@ -3,16 +3,16 @@
  * stores each key's hash, so that any node and the network's gateway can find the key's owner.
  */
 
-import type { AccountView, KeyRecord } from '../../../protocol/account/records.js';
+import type { AccountView, ApiKeyRecord } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Directory } from '../directory.js';
-import { accountOfApiKey, hashApiKey, newApiKey, type Sealer } from './api-keys.js';
+import { accountOfApiKey, hashApiKey, newApiKey, type SecretCipher } from './api-keys.js';
 
 /** Waits until this node serves the account. Throws if the account is served by another node. */
-export type WhenHere = (account: string) => Promise<void>;
+export type WaitForLocalAccount = (account: string) => Promise<void>;
 
 export interface AccountKeysDeps {
   accountLog: AccountLog;
@@ -21,8 +21,8 @@ export interface AccountKeysDeps {
   ids: { next(): string };
   clock: Clock;
   random: Random;
-  sealer: Pick<Sealer, 'seal' | 'open'>;
-  mustBeHere: WhenHere;
+  sealer: Pick<SecretCipher, 'seal' | 'open'>;
+  mustBeHere: WaitForLocalAccount;
   isErased?: (account: string) => boolean;
 }
 
@@ -32,7 +32,7 @@ const KEYS_PER_ACCOUNT_MAX = 50;
 export class AccountKeys {
   /** Cache from key hash to account. Validity is still checked against the account view on every use. */
   private readonly known = new Map<string, string>();
-  private readonly mutex = new Turns();
+  private readonly mutex = new KeyedMutex();
 
   constructor(private readonly deps: AccountKeysDeps) {}
 
@@ -54,13 +54,13 @@ export class AccountKeys {
     await directory.putKey({ account, hash, revoked: false });
     const payload = { id: ids.next(), hash, sealed: sealer.seal(key, account), createdAt: clock.now() };
     const { view } = await accountLog.append(account, () => [{ type: 'key.created', payload }]);
-    await this.revoke(account, activeKeys(view).slice(KEYS_PER_ACCOUNT_MAX));
+    await this.revoke(account, listActiveApiKeys(view).slice(KEYS_PER_ACCOUNT_MAX));
     return key;
   }
 
   /** Returns the newest valid API key that this node can decrypt. */
   async newest(account: string): Promise<{ key: string; createdAt: number } | undefined> {
-    for (const { sealed, createdAt } of activeKeys(await this.deps.accountLog.view(account))) {
+    for (const { sealed, createdAt } of listActiveApiKeys(await this.deps.accountLog.view(account))) {
       const key = this.deps.sealer.open(sealed, account);
       if (key !== undefined) return { key, createdAt };
     }
@@ -80,10 +80,10 @@ export class AccountKeys {
   }
 
   private async revokeActive(account: string): Promise<void> {
-    await this.revoke(account, activeKeys(await this.deps.accountLog.view(account)));
+    await this.revoke(account, listActiveApiKeys(await this.deps.accountLog.view(account)));
   }
 
-  private async revoke(account: string, keys: readonly KeyRecord[]): Promise<void> {
+  private async revoke(account: string, keys: readonly ApiKeyRecord[]): Promise<void> {
     const { accountLog, directory } = this.deps;
     for (const { id, hash } of keys) {
       await directory.putKey({ account, hash, revoked: true });
@@ -97,13 +97,13 @@ export class AccountKeys {
    */
   async accountOf(
     key: string,
-    whenHere: WhenHere = this.deps.mustBeHere,
+    whenHere: WaitForLocalAccount = this.deps.mustBeHere,
   ): Promise<{ account: string; view: AccountView } | undefined> {
     const account = accountOfApiKey(key);
     if (account === undefined || this.deps.isErased?.(account)) return undefined;
     const hash = hashApiKey(key);
     // On the home node the account log is enough to validate a key. Otherwise the directory must know the key.
-    const isKnown = this.known.get(hash) === account || isGranted(this.deps.leases, account);
+    const isKnown = this.known.get(hash) === account || hasCoordinatorLease(this.deps.leases, account);
     if (!isKnown) {
       const owner = await this.deps.directory.byKeyHash(hash);
       if (owner === undefined || owner === 'revoked' || owner.account !== account) return undefined;
@@ -112,7 +112,7 @@ export class AccountKeys {
     const view = await this.deps.accountLog.view(account);
     const record = view.get('account', account);
     if (!record || record.deleted) return undefined;
-    if (!activeKeys(view).some((active) => active.hash === hash)) {
+    if (!listActiveApiKeys(view).some((active) => active.hash === hash)) {
       this.known.delete(hash);
       return undefined;
     }
@@ -123,13 +123,13 @@ export class AccountKeys {
 }
 
 /** Returns the account's unrevoked API keys, newest first. */
-export function activeKeys(view: AccountView): KeyRecord[] {
+export function listActiveApiKeys(view: AccountView): ApiKeyRecord[] {
   return [...view.list('key')]
     .filter((key) => !key.revoked)
     .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
 }
 
 /** Whether the coordinator has granted this node the account's lease, which makes a directory lookup unnecessary. */
-export function isGranted(leases: LeaseSource, account: string): boolean {
+export function hasCoordinatorLease(leases: LeaseSource, account: string): boolean {
   return (leases.current(account)?.epoch ?? 0) > 0;
 }

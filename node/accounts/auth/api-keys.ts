@@ -29,7 +29,7 @@ export function hashApiKey(key: string): string {
 }
 
 /** Authenticated encryption for short strings. A value decrypts only with the context it was encrypted for. */
-export class Sealer {
+export class SecretCipher {
   constructor(
     private readonly key: Uint8Array,
     private readonly deps: { random: Random },
@@ -70,7 +70,7 @@ export class Sealer {
  * Loads the encryption key from `file`, creating it with mode 0600 if it does not exist.
  * @throws `accounts/key-file`
  */
-export async function openSealer(file: string, deps: { random: Random }): Promise<Sealer> {
+export async function loadSecretCipher(file: string, deps: { random: Random }): Promise<SecretCipher> {
   const keyFileError = (reason: string, cause?: unknown) => accountErrors('key-file', { file, reason }, { cause });
   try {
     const partial = `${file}.${randomHex(deps.random, 4)}.new`;
@@ -95,7 +95,7 @@ export async function openSealer(file: string, deps: { random: Random }): Promis
     }
     const text = (await readFile(file, 'utf8')).trim();
     if (!/^[0-9a-f]{64}$/.test(text)) throw keyFileError('it does not contain 64 hexadecimal digits');
-    return new Sealer(Buffer.from(text, 'hex'), deps);
+    return new SecretCipher(Buffer.from(text, 'hex'), deps);
   } catch (cause) {
     if (cause instanceof Error && cause.name === 'DomainError') throw cause;
     throw keyFileError((cause as Error).message, cause);

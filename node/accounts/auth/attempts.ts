@@ -3,9 +3,9 @@
  * Failures count per pair of login and IP address, so that an attacker cannot lock a user out, and per address with a
  * higher limit. An IPv6 address counts as its /64.
  */
-import { clientOf } from '../../../protocol/runtime/addresses.js';
+import { getClientNetworkKey } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Allowance } from '../../../protocol/runtime/waiting/guesses.js';
+import type { FailedAttemptAllowance } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
 
 const WINDOW_MS = 5 * 60_000;
 const PER_LOGIN_MAX = 10;
@@ -14,7 +14,7 @@ const PER_ADDRESS_MAX = 60;
 const CONCURRENT_PER_ADDRESS_MAX = 8;
 const TRACKED_MAX = 10_000;
 
-export class Attempts {
+export class SignInThrottle {
   private readonly failures = new Map<string, { count: number; until: number }>();
 
   constructor(private readonly deps: { clock: Clock }) {}
@@ -23,7 +23,7 @@ export class Attempts {
     return this.allowances(login, address).every(({ left }) => left() > 0);
   }
 
-  allowances(login: string, address: string): Allowance[] {
+  allowances(login: string, address: string): FailedAttemptAllowance[] {
     const { ofLogin, ofAddress } = keysOf(login, address);
     return [
       { key: ofLogin, left: () => PER_LOGIN_MAX - this.count(ofLogin) },
@@ -77,6 +77,6 @@ export class Attempts {
 }
 
 function keysOf(login: string, address: string): { ofLogin: string; ofAddress: string } {
-  const client = clientOf(address);
+  const client = getClientNetworkKey(address);
   return { ofLogin: `login ${login.trim().toLowerCase()} ${client}`, ofAddress: `address ${client}` };
 }

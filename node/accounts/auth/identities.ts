@@ -9,7 +9,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { acrossTakeover, type Directory } from '../directory.js';
+import { type Directory, withTakeoverRetry } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
 export interface Identity {
@@ -23,7 +23,7 @@ const LINKS_MAX = 16;
 /** Hash prefix that is longer than any API key, so that no submitted key can match an identity's hash. */
 const PREFIX = 'an identity, not a key '.padEnd(1024, '-');
 
-export class Identities {
+export class LinkedIdentities {
   constructor(
     private readonly deps: {
       accountLog: Pick<AccountLog, 'append' | 'view'>;
@@ -36,7 +36,7 @@ export class Identities {
   /** Returns the id of the account that the identity is linked to, on any home node. */
   async accountOf(identity: Pick<Identity, 'issuer' | 'subject'>): Promise<string | undefined> {
     for (let link = 0; link < LINKS_MAX; link += 1) {
-      const found = await acrossTakeover(this.deps.directory, () =>
+      const found = await withTakeoverRetry(this.deps.directory, () =>
         this.deps.directory.byKeyHash(hashOf(identity, link)),
       );
       // An identity's next hash is in use only if this one was revoked.
@@ -48,11 +48,11 @@ export class Identities {
   /** Whether the identity is linked to the account according to the account log, which is authoritative. */
   async opens(account: string, identity: Pick<Identity, 'issuer' | 'subject'>): Promise<boolean> {
     const hashes = new Set(Array.from({ length: LINKS_MAX }, (_, link) => hashOf(identity, link)));
-    return linkedTo(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
+    return listLinkedIdentities(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
   }
 
   async hasAny(account: string): Promise<boolean> {
-    return linkedTo(await this.deps.accountLog.view(account)).length > 0;
+    return listLinkedIdentities(await this.deps.accountLog.view(account)).length > 0;
   }
 
   /**
@@ -84,7 +84,7 @@ export class Identities {
    * interrupted call can be repeated.
    */
   async unlink(account: string, provider?: string): Promise<number> {
-    const all = linkedTo(await this.deps.accountLog.view(account));
+    const all = listLinkedIdentities(await this.deps.accountLog.view(account));
     const links = provider === undefined ? all : all.filter((one) => one.provider === provider);
     for (const { id, hash } of links) {
       await this.deps.directory.putKey({ account, hash, revoked: true });
@@ -94,7 +94,7 @@ export class Identities {
   }
 }
 
-export function linkedTo(view: AccountView): IdentityRecord[] {
+export function listLinkedIdentities(view: AccountView): IdentityRecord[] {
   return [...view.list('identity')].filter(({ revoked }) => !revoked);
 }
 

@@ -52,7 +52,9 @@ export class Impersonations {
     };
     await accountLog.append(account, () => [{ type: 'impersonation.begun', payload }]);
     await this.deps.notifications.send(account, {
-      ...{ source: 'galaxy', variant: 'warning', category: 'message' },
+      source: 'galaxy',
+      variant: 'warning',
+      category: 'message',
       content: {
         subject: 'An administrator is using your account',
         message: `The administrator ${payload.byEmail} has signed in as you and can see your data.`,

@@ -3,19 +3,19 @@
  * The node's own key is retained to decrypt older values.
  */
 import type { Random } from '../../../protocol/runtime/random.js';
-import { Sealer } from './api-keys.js';
+import { SecretCipher } from './api-keys.js';
 
 export class KeyRing {
-  private network: Sealer | undefined;
+  private network: SecretCipher | undefined;
 
   constructor(
-    private readonly own: Sealer,
+    private readonly own: SecretCipher,
     private readonly deps: { random: Random },
   ) {}
 
   /** Switches to the network's encryption key, given as 32 hex-encoded bytes. */
   use(networkKey: string): void {
-    this.network = new Sealer(Buffer.from(networkKey, 'hex'), this.deps);
+    this.network = new SecretCipher(Buffer.from(networkKey, 'hex'), this.deps);
   }
 
   keyFor(purpose: string): Uint8Array {

@@ -1,15 +1,15 @@
 /** Verifies passwords against the directory or, while it is unreachable, against the logs of this node's accounts. */
-import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Guesses } from '../../../protocol/runtime/waiting/guesses.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { PasswordAttemptLimiter } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import type { Directory, DirectoryAccount, VerifiedSignIn } from '../directory.js';
 import { accountErrors } from '../errors.js';
-import { HomedNames } from '../homed-names.js';
-import { Attempts } from './attempts.js';
-import { type Hasher, type PasswordOptions, Passwords } from './passwords.js';
+import { LocalLoginIndex } from '../homed-names.js';
+import { SignInThrottle } from './attempts.js';
+import { type PasswordHasher, type PasswordOptions, Passwords } from './passwords.js';
 
 /**
  * Maximum concurrent password checks, and also new hashes. The sum fits the queues of `Passwords` and the directory.
@@ -18,29 +18,32 @@ const CONCURRENT_MAX = 16;
 const WAITING_MAX = 1024;
 const WAIT_MS = 60_000;
 
-export interface LoginsDeps {
+export interface LoginVerifierDeps {
   directory: Pick<Directory, 'signIn'>;
   accountLog: AccountLog;
   leases: LeaseSource;
   signer: Signer;
   clock: Clock;
-  hasher?: Hasher | undefined;
+  hasher?: PasswordHasher | undefined;
 }
 
-export class Logins {
+export class LoginVerifier {
   private readonly passwords: Passwords;
-  private readonly attempts: Attempts;
-  private readonly guesses: Guesses;
-  private readonly newHashes = new Limit(CONCURRENT_MAX, { max: WAITING_MAX / 2, full: () => accountErrors('busy') });
-  readonly homed: HomedNames;
+  private readonly attempts: SignInThrottle;
+  private readonly guesses: PasswordAttemptLimiter;
+  private readonly newHashes = new Semaphore(CONCURRENT_MAX, {
+    max: WAITING_MAX / 2,
+    full: () => accountErrors('busy'),
+  });
+  readonly homed: LocalLoginIndex;
 
   constructor(
-    private readonly deps: LoginsDeps,
+    private readonly deps: LoginVerifierDeps,
     hashing: PasswordOptions,
   ) {
     this.passwords = new Passwords(hashing, deps.hasher);
-    this.attempts = new Attempts(deps);
-    this.guesses = new Guesses(deps, {
+    this.attempts = new SignInThrottle(deps);
+    this.guesses = new PasswordAttemptLimiter(deps, {
       atOnceMax: CONCURRENT_MAX,
       waitingMax: WAITING_MAX,
       waitingPerKeyMax: WAITING_MAX / 2,
@@ -48,10 +51,10 @@ export class Logins {
       busy: () => accountErrors('busy'),
       spent: () => accountErrors('too-many-attempts'),
     });
-    this.homed = new HomedNames(deps);
+    this.homed = new LocalLoginIndex(deps);
   }
 
-  applied(entries: Applied['entries']): void {
+  applied(entries: EntriesAppliedEvent['entries']): void {
     this.homed.applied(entries);
   }
 

@@ -9,13 +9,13 @@ import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { inTime } from '../../../protocol/runtime/text/amounts.js';
+import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
-import { openToken, signToken } from '../../../protocol/trust/signed.js';
-import type { Accounts, SignedIn } from '../accounts.js';
+import { signToken, verifySignedToken } from '../../../protocol/trust/signed.js';
+import type { Accounts, SignInResult } from '../accounts.js';
 import { accountErrors } from '../errors.js';
 import type { Mail } from '../mail/mail.js';
-import { type SessionIssuers, speaksFor } from './session.js';
+import { canSignForAccount, type SessionIssuers } from './session.js';
 
 const KIND = 'new-password';
 const HOUR_MS = 3_600_000;
@@ -31,27 +31,27 @@ const tokenSchema = z.object({
 });
 
 /** Client that forwards password reset requests to the account's home node. */
-export interface PasswordsElsewhere {
+export interface RemotePasswordReset {
   sendLink(account: string): Promise<void>;
   choose(account: string, token: string, password: string): Promise<{ home: string; handOff: string | undefined }>;
 }
 
-export interface PasswordLinksDeps {
+export interface PasswordResetLinksDeps {
   accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
     Partial<Pick<Accounts, 'admission'>>;
   mail: Pick<Mail, 'isOn' | 'send'>;
   leases: LeaseSource;
   signer: Signer;
   trust: () => SessionIssuers;
-  elsewhere: () => PasswordsElsewhere;
+  elsewhere: () => RemotePasswordReset;
   /** Returns the configured base URL for links. It is never taken from request headers. */
   url: () => string;
   clock: Clock;
   log: Logger;
 }
 
-export class PasswordLinks {
-  constructor(private readonly deps: PasswordLinksDeps) {}
+export class PasswordResetLinks {
+  constructor(private readonly deps: PasswordResetLinksDeps) {}
 
   /**
    * Creates a password reset link without sending it.
@@ -96,7 +96,7 @@ export class PasswordLinks {
       text: [
         `Hello ${username},`,
         `A password reset was requested for your account at ${this.deps.url()}.`,
-        `To choose a new password, open this link within ${inTime(MAIL_LINK_LIFETIME_MS)}. It works only once:`,
+        `To choose a new password, open this link within ${formatDuration(MAIL_LINK_LIFETIME_MS)}. It works only once:`,
         url,
         'If you did not request a reset, ignore this message. Your password will not change.',
       ].join('\n\n'),
@@ -108,7 +108,7 @@ export class PasswordLinks {
    * Sets a new password using a reset token, and signs the user in.
    * @throws `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`
    */
-  async choose(token: string, password: string, confirm?: string | null): Promise<SignedIn> {
+  async choose(token: string, password: string, confirm?: string | null): Promise<SignInResult> {
     const { accounts, elsewhere, log } = this.deps;
     const { payload, signer } = openResetToken(token);
     const { account } = payload;
@@ -117,7 +117,7 @@ export class PasswordLinks {
         throw accountErrors('invalid', { message: "Passwords don't match." });
       return { account, here: false, ...defined(await elsewhere().choose(account, token, password)) };
     }
-    const isTrusted = speaksFor(signer, payload, this.deps.trust());
+    const isTrusted = canSignForAccount(signer, payload, this.deps.trust());
     const { passwordHash, deleted } = await accounts.record(account);
     const isValid = isTrusted && !deleted && payload.until > this.deps.clock.now();
     if (!isValid || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
@@ -129,7 +129,7 @@ export class PasswordLinks {
 
 function openResetToken(token: string) {
   try {
-    return openToken(token, KIND, tokenSchema);
+    return verifySignedToken(token, KIND, tokenSchema);
   } catch (cause) {
     if (isDomainError(cause)) throw accountErrors('bad-link', {}, { cause });
     throw cause;

@@ -3,14 +3,14 @@
  * requests wait in a short queue.
  */
 import { hash, verify } from '@node-rs/argon2';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { accountErrors } from '../errors.js';
 
 const CONCURRENT_MAX = 2;
 const WAITING_MAX = 128;
 
 /** Password hashing implementation. The default runs argon2 on the process's thread pool. */
-export interface Hasher {
+export interface PasswordHasher {
   hash(password: string, cost: { memoryCost: number; timeCost: number; parallelism: number }): Promise<string>;
   verify(passwordHash: string, password: string): Promise<boolean>;
 }
@@ -22,12 +22,12 @@ export interface PasswordOptions {
 }
 
 export class Passwords {
-  private readonly hashes = new Limit(CONCURRENT_MAX, { max: WAITING_MAX, full: () => accountErrors('busy') });
+  private readonly hashes = new Semaphore(CONCURRENT_MAX, { max: WAITING_MAX, full: () => accountErrors('busy') });
   private dummyHash: Promise<string> | undefined;
 
   constructor(
     private readonly options: PasswordOptions,
-    private readonly hasher: Hasher = { hash, verify },
+    private readonly hasher: PasswordHasher = { hash, verify },
   ) {}
 
   /**

@@ -2,18 +2,18 @@
  * Remembers which sharing links a caller has opened. A browser keeps them in a sealed cookie, which every node of the network
  * can open and which needs no account. Scripts rarely keep cookies, so the node remembers their links until it restarts.
  */
-import { Recent } from '../../../protocol/runtime/recent.js';
-import type { Sealer } from './api-keys.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import type { SecretCipher } from './api-keys.js';
 
 const CONTEXT = 'presented links';
 /** Maximum number of remembered links, which keeps the cookie below 2 kB. Reopening an evicted link restores it. */
 const LINKS_MAX = 40;
 const SCRIPTS_MAX = 10_000;
 
-export class PresentedLinks {
-  private readonly ofScripts = new Recent<string, readonly string[]>(SCRIPTS_MAX);
+export class OpenedSharingLinks {
+  private readonly ofScripts = new LruCache<string, readonly string[]>(SCRIPTS_MAX);
 
-  constructor(private readonly sealer: Pick<Sealer, 'seal' | 'open'>) {}
+  constructor(private readonly sealer: Pick<SecretCipher, 'seal' | 'open'>) {}
 
   /** Returns the sharing links that the caller has opened. `script` is the account of a caller using an API key. */
   of(cookie: string | undefined, script: string | undefined): ReadonlySet<string> | undefined {

@@ -1,41 +1,41 @@
 /** Keeps revocations of sessions and keys effective when clocks differ or an account changes its home. */
-import { draftOf } from '../../../protocol/account/entries.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
-import { activeKeys } from './account-keys.js';
-import { sessionCutoff } from './session.js';
+import { listActiveApiKeys } from './account-keys.js';
+import { getSessionsNotBefore } from './session.js';
 
-export type AskRevocations = (hashes: string[]) => Promise<{ revoked: string[]; sessionsNotBefore: number }>;
+export type QueryRevocations = (hashes: string[]) => Promise<{ revoked: string[]; sessionsNotBefore: number }>;
 
 /** Maximum number of key hashes per revocation query. Far above the account limit; guards against oversized logs. */
 const QUERIED_KEYS_MAX = 200;
 
 /** Returns a new time before which sessions are revoked. It always increases, even if the clock is behind. */
-export async function nextCutoff(
+export async function getNextSessionCutoff(
   { accountLog, clock }: { accountLog: Pick<AccountLog, 'view'>; clock: Pick<Clock, 'now'> },
   account: string,
   leadMs: number,
 ): Promise<number> {
-  return Math.max(sessionCutoff(await accountLog.view(account)) + 1, clock.now() + leadMs);
+  return Math.max(getSessionsNotBefore(await accountLog.view(account)) + 1, clock.now() + leadMs);
 }
 
 /** Appends the key and session revocations that the directory knows but the log lacks, after an account takeover. */
 export async function applyMissedRevocations(
   log: Pick<AccountLog, 'view' | 'append'>,
   account: string,
-  query: AskRevocations,
+  query: QueryRevocations,
 ): Promise<void> {
-  const active = activeKeys(await log.view(account)).slice(0, QUERIED_KEYS_MAX);
+  const active = listActiveApiKeys(await log.view(account)).slice(0, QUERIED_KEYS_MAX);
   const { revoked, sessionsNotBefore } = await query(active.map(({ hash }) => hash));
   await log.append(account, (view) => {
     const record = view.get('account', account);
     if (record === undefined) return [];
-    const gone = activeKeys(view).filter(({ hash }) => revoked.includes(hash));
-    const drafts = gone.map(({ id }) => draftOf('key.revoked', { id }));
+    const gone = listActiveApiKeys(view).filter(({ hash }) => revoked.includes(hash));
+    const drafts = gone.map(({ id }) => createDraftEntry('key.revoked', { id }));
     // Allow for clock skew between the two cutoffs, so that sessions issued after a password change stay valid.
     const known = record.sessionsNotBefore;
     const isLater = sessionsNotBefore > (known === undefined ? 0 : known + CLOCK_SKEW_MAX_MS);
-    return isLater ? [...drafts, draftOf('account.updated', { id: account, sessionsNotBefore })] : drafts;
+    return isLater ? [...drafts, createDraftEntry('account.updated', { id: account, sessionsNotBefore })] : drafts;
   });
 }

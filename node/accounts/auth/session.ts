@@ -13,16 +13,16 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { type Opened, OpenedTokens } from '../../../protocol/trust/opened-tokens.js';
 import { signToken } from '../../../protocol/trust/signed.js';
+import { type VerifiedToken, VerifiedTokenCache } from '../../../protocol/trust/token-cache.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
 
 const KIND = 'session';
 const HOUR_MS = 3_600_000;
 /** Hard limit on a session token's lifetime, and so on how long a stolen token is valid. */
-export const LIFE_MS_MAX = 12 * HOUR_MS;
+export const SESSION_LIFETIME_MS_MAX = 12 * HOUR_MS;
 /** Lifetime of an anonymous session. It is long because the cookie is the user's only access to the data. */
-export const VISITOR_LIFE_MS = 30 * 24 * HOUR_MS;
+export const ANONYMOUS_SESSION_LIFETIME_MS = 30 * 24 * HOUR_MS;
 
 const sessionSchema = z.object({
   account: z.string().regex(/^[0-9a-f]{16}$/),
@@ -74,7 +74,7 @@ export interface SessionDeps {
 }
 
 export class Sessions {
-  private readonly tokens = new OpenedTokens(KIND, sessionSchema);
+  private readonly tokens = new VerifiedTokenCache(KIND, sessionSchema);
 
   constructor(
     private readonly deps: SessionDeps,
@@ -82,7 +82,7 @@ export class Sessions {
   ) {}
 
   get lifeMs(): number {
-    return Math.min(this.options.sessionHours * HOUR_MS, LIFE_MS_MAX);
+    return Math.min(this.options.sessionHours * HOUR_MS, SESSION_LIFETIME_MS_MAX);
   }
 
   /** Issues a token for a new session, or extends the session given as `renews`. */
@@ -100,7 +100,7 @@ export class Sessions {
 
   /** Issues or renews a session for an anonymous user. */
   issueVisitor(account: string, renews?: Session): { token: string; session: Session } {
-    return this.sign(account, VISITOR_LIFE_MS, renews, { visitor: true });
+    return this.sign(account, ANONYMOUS_SESSION_LIFETIME_MS, renews, { visitor: true });
   }
 
   private sign(
@@ -133,20 +133,26 @@ export class Sessions {
     }
   }
 
-  private isValid({ payload, signer }: Opened<Session>): boolean {
+  private isValid({ payload, signer }: VerifiedToken<Session>): boolean {
     const now = this.deps.clock.now();
     if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return false;
-    if (payload.expiresAt - payload.issuedAt > (payload.visitor ? VISITOR_LIFE_MS : LIFE_MS_MAX)) return false;
+    if (
+      payload.expiresAt - payload.issuedAt >
+      (payload.visitor ? ANONYMOUS_SESSION_LIFETIME_MS : SESSION_LIFETIME_MS_MAX)
+    )
+      return false;
     const trust = this.deps.trust();
     if (payload.byStandIn && trust.takesDetours && trust.admits(signer)) return true;
-    return speaksFor(signer, payload, trust);
+    return canSignForAccount(signer, payload, trust);
   }
 
   /** Whether the session should be renewed, which is after a quarter of its lifetime. */
   isDue(session: Session): boolean {
     // The home node reissues a temporary home's token, which is accepted only for a short time.
     if (session.byStandIn && this.deps.leases.current(session.account)?.standIn === undefined) return true;
-    return this.deps.clock.now() - session.issuedAt > (session.visitor ? VISITOR_LIFE_MS : this.lifeMs) / 4;
+    return (
+      this.deps.clock.now() - session.issuedAt > (session.visitor ? ANONYMOUS_SESSION_LIFETIME_MS : this.lifeMs) / 4
+    );
   }
 }
 
@@ -158,7 +164,7 @@ function authorityOf(lease: WriteLease | undefined): Pick<Session, 'lease' | 'by
 }
 
 /** Whether a signer may issue tokens for an account: it is a trusted issuer, or a member with the account's lease. */
-export function speaksFor(
+export function canSignForAccount(
   signer: string,
   { account, lease: token }: { account: string; lease?: string | undefined },
   trust: SessionIssuers,
@@ -170,14 +176,14 @@ export function speaksFor(
 }
 
 /** Whether the session was revoked, either individually or by the account's session cutoff. */
-export function isRevoked(
+export function isSessionRevoked(
   session: Pick<Session, 'account' | 'id' | 'issuedAt' | 'cutoff'>,
   view: AccountView,
 ): boolean {
   if (view.get('session', session.id)?.revoked) return true;
-  return (session.cutoff ?? session.issuedAt) < sessionCutoff(view);
+  return (session.cutoff ?? session.issuedAt) < getSessionsNotBefore(view);
 }
 
-export function sessionCutoff(view: AccountView): number {
+export function getSessionsNotBefore(view: AccountView): number {
   return view.get('account', view.account)?.sessionsNotBefore ?? 0;
 }

@@ -3,7 +3,7 @@
  * persisted before the sign-in, so a crash cannot allow a replay. Ids are dropped once their tickets expire.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Store, StoreOp } from '../../../protocol/runtime/store/store.js';
 import { trustErrors } from '../../../protocol/trust/errors.js';
 import { checkTicket, type Ticket } from '../../../protocol/trust/ticket.js';
@@ -14,7 +14,7 @@ const NS = 'ticket.spent';
 /** Maximum number of used tickets tracked. Tickets last a minute, so reaching this limit indicates a fault. */
 const REMEMBERED_MAX = 100_000;
 
-export class Tickets implements Part {
+export class SignInTicketRedeemer implements LifecycleService {
   /** Maps the id of each used ticket to its expiry time, including the allowance for clock skew. */
   private readonly spent = new Map<string, number>();
 

@@ -1,9 +1,9 @@
 /** Finds the node and the institution at which a user signed up, regardless of the current home node. */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
 import type { MemberList } from '../../../protocol/trust/members.js';
-import { nodeNumberOf } from '../../../protocol/wire/ids.js';
+import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
+import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 
 export interface AffiliationsDeps {
   /** This node's PeerId. */
@@ -35,7 +35,7 @@ export class Affiliations {
   /** PeerId of the member that generated an id. Undefined if it did so before it joined, or has been revoked. */
   creatorOf(id: string): string | undefined {
     const { self, membership } = this.deps;
-    const number = nodeNumberOf(id);
+    const number = getNodeNumberFromId(id);
     return number === membership.record?.nodeNumber ? self : membership.members?.byNumber(number)?.peerId;
   }
 

@@ -1,10 +1,10 @@
 /**
  * The institutions' logs at this node. The node writes its own institution's log, and reads the logs of the institutions whose
- * users it hosts or whose data its users read. See docs/decisions/078-institution-log.md.
+ * users it hosts or whose data its users read. See docs/design/decisions/078-institution-log.md.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { institutionLogId, isInstitutionLog } from '../../../protocol/trust/institution.js';
@@ -22,11 +22,11 @@ export interface InstitutionFetcher {
   hasUpgradedNode(id: string): boolean;
 }
 
-export interface InstitutionsDeps extends StandaloneLogDeps, Omit<AffiliationsDeps, 'log'> {
+export interface InstitutionLogsDeps extends StandaloneLogDeps, Omit<AffiliationsDeps, 'log'> {
   logger: Logger;
 }
 
-export class Institutions implements Part {
+export class InstitutionLogs implements LifecycleService {
   readonly affiliations: Affiliations;
   readonly lease: InstitutionLease;
   /** Fetches institution logs from other members. Undefined until the network client has started. */
@@ -35,14 +35,14 @@ export class Institutions implements Part {
   private joining: Promise<void> = Promise.resolve();
   private readonly views = new Map<string, AccountView>();
   private readonly listeners = new Listeners<string>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: InstitutionsDeps) {
+  constructor(private readonly deps: InstitutionLogsDeps) {
     this.affiliations = new Affiliations(deps);
     this.lease = deps.lease;
     this.ownId = deps.lease.id;
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {

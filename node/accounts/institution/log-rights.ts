@@ -1,18 +1,18 @@
 /** Stores roles, groups and quotas in the institution logs. */
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import type { Institutions } from './institutions.js';
-import { RIGHTS_KINDS, type Rights, type RightsChange, type RightsStore } from './rights.js';
-import { draftsOf, rightsIn } from './rights-entries.js';
-import { importRows } from './rights-migration.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import type { InstitutionLogs } from './institutions.js';
+import { type InstitutionRights, RIGHTS_KINDS, type RightsChange, type RightsStore } from './rights.js';
+import { buildRightsEntries, readRightsFromRecords } from './rights-entries.js';
+import { importLegacyRightsRows } from './rights-migration.js';
 
-export class LogRights implements RightsStore {
+export class LogBackedRightsStore implements RightsStore {
   /** Cached roles, groups and quotas by log id. A snapshot is rebuilt on first use after a change. */
-  private readonly snapshots = new Map<string, Rights>();
-  private readonly writing = new Limit(1);
+  private readonly snapshots = new Map<string, InstitutionRights>();
+  private readonly writing = new Semaphore(1);
   private started: Promise<void> | undefined;
 
-  constructor(private readonly deps: { self: string; store: Store; institutions: Institutions }) {
+  constructor(private readonly deps: { self: string; store: Store; institutions: InstitutionLogs }) {
     deps.institutions.onChange((id) => this.snapshots.delete(id));
   }
 
@@ -21,17 +21,17 @@ export class LogRights implements RightsStore {
   }
 
   start(): Promise<void> {
-    this.started ??= importRows(this.deps);
+    this.started ??= importLegacyRightsRows(this.deps);
     return this.started;
   }
 
-  own(): Rights {
+  own(): InstitutionRights {
     const rights = this.snapshot(this.deps.institutions.id);
     if (rights === undefined) throw new Error("the institution's log was read before it was started");
     return rights;
   }
 
-  of(account: string): Rights | undefined {
+  of(account: string): InstitutionRights | undefined {
     const { institutions } = this.deps;
     const id = institutions.idOf(account);
     const rights = this.snapshot(id);
@@ -40,7 +40,7 @@ export class LogRights implements RightsStore {
     return institutions.fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
   }
 
-  defining(role: string, owner: string): Rights | undefined {
+  defining(role: string, owner: string): InstitutionRights | undefined {
     return this.snapshot(this.deps.institutions.idDefining(role, owner));
   }
 
@@ -48,18 +48,18 @@ export class LogRights implements RightsStore {
     return this.deps.institutions.affiliations.nodeOf(account);
   }
 
-  update(decide: (own: Rights) => RightsChange[]): Promise<void> {
+  update(decide: (own: InstitutionRights) => RightsChange[]): Promise<void> {
     return this.writing.run(async () => {
       const changes = decide(this.own());
       if (changes.length === 0) return;
-      await this.deps.institutions.append((view) => changes.flatMap((change) => draftsOf(view, change)));
+      await this.deps.institutions.append((view) => changes.flatMap((change) => buildRightsEntries(view, change)));
     });
   }
 
-  private snapshot(id: string | undefined): Rights | undefined {
+  private snapshot(id: string | undefined): InstitutionRights | undefined {
     const view = id === undefined ? undefined : this.deps.institutions.loaded(id);
     if (view === undefined) return undefined;
-    const rights = this.snapshots.get(view.account) ?? rightsIn((kind) => view.list(kind), this.deps.self);
+    const rights = this.snapshots.get(view.account) ?? readRightsFromRecords((kind) => view.list(kind), this.deps.self);
     this.snapshots.set(view.account, rights);
     return rights;
   }

@@ -4,9 +4,9 @@
  * Quotas that were imported from different nodes never applied together, and are not combined now: an administrator who gave a
  * user 10 GB more at each of two nodes did not mean 20 GB.
  */
-import type { Right } from './rights.js';
+import type { RoleGroupOrQuota } from './rights.js';
 
-type Quota = Right<'quota'>;
+type Quota = RoleGroupOrQuota<'quota'>;
 export type UserKind = NonNullable<Quota['defaultFor']>;
 
 /**

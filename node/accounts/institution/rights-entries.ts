@@ -1,14 +1,20 @@
 /** Converts between roles, groups and quotas and the entries and records of an institution's log. All functions are pure. */
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { MEMBER_FIELDS, type Members } from '../../../protocol/account/kinds/rights.js';
-import type { AccountView, Records } from '../../../protocol/account/records.js';
-import { RIGHTS_SCHEMAS, type Right, type Rights, type RightsChange, rightsFrom } from './rights.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { MEMBER_FIELDS, type MemberPositions } from '../../../protocol/account/kinds/rights.js';
+import type { AccountView, RecordsByKind } from '../../../protocol/account/records.js';
+import {
+  buildRightsSnapshot,
+  type InstitutionRights,
+  RIGHTS_SCHEMAS,
+  type RightsChange,
+  type RoleGroupOrQuota,
+} from './rights.js';
 
-export const RECORD_KINDS = { role: 'institutionRole', group: 'group', quota: 'quota' } as const;
+export const RIGHTS_RECORD_KINDS = { role: 'institutionRole', group: 'group', quota: 'quota' } as const;
 const ENTRY_TYPES = { role: 'institution_role.saved', group: 'group.saved', quota: 'quota.saved' };
-export type RightsRecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS];
+export type RightsRecordKind = (typeof RIGHTS_RECORD_KINDS)[keyof typeof RIGHTS_RECORD_KINDS];
 
-type MemberFields = { [F in (typeof MEMBER_FIELDS)[number]]?: Members };
+type MemberFields = { [F in (typeof MEMBER_FIELDS)[number]]?: MemberPositions };
 
 /** Maximum number of member changes per log entry, which keeps an entry well below its limit of 64 KiB. */
 const MEMBERS_PER_ENTRY = 1000;
@@ -18,15 +24,18 @@ export function isRightsEntry(type: string): boolean {
 }
 
 /** Builds the log entries for a change to a role, group or quota. They contain only the changed fields. */
-export function draftsOf(view: Pick<AccountView, 'get'>, { kind, id, before, after }: RightsChange): Draft[] {
+export function buildRightsEntries(
+  view: Pick<AccountView, 'get'>,
+  { kind, id, before, after }: RightsChange,
+): DraftEntry[] {
   const draft = (fields: JsonObject) => ({ type: ENTRY_TYPES[kind], payload: { ...fields, id } });
   if (after === undefined) return [draft({ purged: true })];
   const old = (before ?? {}) as JsonObject;
   const fields: JsonObject = before === undefined ? { isNew: true } : {};
-  const members: Draft[] = [];
+  const members: DraftEntry[] = [];
   for (const [field, value] of Object.entries(after)) {
     if (Array.isArray(value)) {
-      const record: MemberFields | undefined = view.get(RECORD_KINDS[kind], id);
+      const record: MemberFields | undefined = view.get(RIGHTS_RECORD_KINDS[kind], id);
       const stored = record?.[field as keyof MemberFields] ?? {};
       const changes = memberChanges(stored, new Set(old[field] as string[] | undefined), new Set(value));
       while (changes.length > 0)
@@ -38,7 +47,7 @@ export function draftsOf(view: Pick<AccountView, 'get'>, { kind, id, before, aft
   return Object.keys(fields).length > 0 ? [draft(fields), ...members] : members;
 }
 
-function memberChanges(stored: Members, before: ReadonlySet<string>, after: ReadonlySet<string>) {
+function memberChanges(stored: MemberPositions, before: ReadonlySet<string>, after: ReadonlySet<string>) {
   const next = Object.values(stored).reduce((end, position) => Math.max(end, position + 1), 0);
   const removed = [...before].filter((id) => !after.has(id));
   const added = [...after].filter((id) => !before.has(id));
@@ -46,9 +55,12 @@ function memberChanges(stored: Members, before: ReadonlySet<string>, after: Read
 }
 
 /** Builds the roles, groups and quotas from a log's records, with names as displayed on the node `self`. */
-export function rightsIn(list: (kind: RightsRecordKind) => Iterable<Records[RightsRecordKind]>, self: string): Rights {
-  return rightsFrom((kind) => {
-    const records = [...list(RECORD_KINDS[kind])].filter(({ purged }) => !purged);
+export function readRightsFromRecords(
+  list: (kind: RightsRecordKind) => Iterable<RecordsByKind[RightsRecordKind]>,
+  self: string,
+): InstitutionRights {
+  return buildRightsSnapshot((kind) => {
+    const records = [...list(RIGHTS_RECORD_KINDS[kind])].filter(({ purged }) => !purged);
     return withDistinctNames(
       records.map((record) => RIGHTS_SCHEMAS[kind].parse({ ...record, ...memberLists(record) })),
       self,
@@ -57,7 +69,7 @@ export function rightsIn(list: (kind: RightsRecordKind) => Iterable<Records[Righ
 }
 
 function memberLists(record: MemberFields) {
-  const inOrder = (members: Members) =>
+  const inOrder = (members: MemberPositions) =>
     Object.keys(members).sort((a, b) => (members[a] ?? 0) - (members[b] ?? 0) || (a < b ? -1 : 1));
   return Object.fromEntries(MEMBER_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
 }
@@ -66,17 +78,17 @@ function memberLists(record: MemberFields) {
  * Disambiguates records that two nodes gave the same name; merging them, or matching both in a job rule, would widen
  * rights. The record imported from this node, or else the oldest, retains the name. The others get an id suffix.
  */
-function withDistinctNames(records: Right[], self: string): Right[] {
-  const isOwn = ({ importedFrom }: Right) => Number(importedFrom === self);
+function withDistinctNames(records: RoleGroupOrQuota[], self: string): RoleGroupOrQuota[] {
+  const isOwn = ({ importedFrom }: RoleGroupOrQuota) => Number(importedFrom === self);
   const idByName = new Map<string, string>();
   for (const { id, name } of [...records].sort((a, b) => isOwn(b) - isOwn(a) || (a.id < b.id ? -1 : 1))) {
     if (!idByName.has(name)) idByName.set(name, id);
   }
   return records.map((one) =>
-    idByName.get(one.name) === one.id ? one : { ...one, name: distinctName(one.name, one.id) },
+    idByName.get(one.name) === one.id ? one : { ...one, name: appendIdToName(one.name, one.id) },
   );
 }
 
-export function distinctName(name: string, id: string): string {
+export function appendIdToName(name: string, id: string): string {
   return `${name} (${id})`;
 }

@@ -5,15 +5,26 @@
  * only what changed under the older version, and so does not revert what other nodes of the institution did meanwhile.
  */
 import type { StoredRecord } from '../../../protocol/account/patch.js';
-import type { Records } from '../../../protocol/account/records.js';
-import { toPlain } from '../../../protocol/log/merge.js';
-import { below, LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import type { RecordsByKind } from '../../../protocol/account/records.js';
+import { toPlainRecord } from '../../../protocol/log/merge.js';
+import { keyRangeUnder, LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import type { Institutions } from './institutions.js';
+import type { InstitutionLogs } from './institutions.js';
 import { defaultQuota } from './quota-choice.js';
-import { OWN_QUOTA_DESCRIPTION, ownQuotaName, RIGHTS_KINDS, type Right, type Rights } from './rights.js';
-import { draftsOf, RECORD_KINDS, type RightsRecordKind, rightsIn } from './rights-entries.js';
-import { readRows, rowOp } from './row-rights.js';
+import {
+  getPersonalQuotaName,
+  type InstitutionRights,
+  PERSONAL_QUOTA_DESCRIPTION,
+  RIGHTS_KINDS,
+  type RoleGroupOrQuota,
+} from './rights.js';
+import {
+  buildRightsEntries,
+  RIGHTS_RECORD_KINDS,
+  type RightsRecordKind,
+  readRightsFromRecords,
+} from './rights-entries.js';
+import { readRightsRows, toRightsStoreOp } from './row-rights.js';
 
 const BASELINE = 'exported.';
 /** Maximum length of an imported text field. Three such fields fit a log entry even if every character is escaped. */
@@ -23,13 +34,13 @@ const TEXT_LENGTH_MAX = 3000;
  * Atomically moves roles, groups and quotas from store rows into the institution's log. Runs at each start, because
  * only a running node can sign entries.
  */
-export async function importRows(deps: {
+export async function importLegacyRightsRows(deps: {
   self: string;
   store: Store;
-  institutions: Pick<Institutions, 'append'>;
+  institutions: Pick<InstitutionLogs, 'append'>;
 }): Promise<void> {
-  const rows = await readRows(deps.store);
-  const baseline = await readRows(deps.store, BASELINE);
+  const rows = await readRightsRows(deps.store);
+  const baseline = await readRightsRows(deps.store, BASELINE);
   const changes = RIGHTS_KINDS.flatMap((kind) =>
     [...new Set([...rows[kind].keys(), ...baseline[kind].keys()])].map((id) => {
       const [before, after] = [baseline, rows].map((rights) => imported(rights[kind].get(id), deps.self));
@@ -37,27 +48,33 @@ export async function importRows(deps: {
     }),
   );
   if (changes.length === 0) return;
-  const also = changes.flatMap(({ kind, id }) => [rowOp({ kind, id }), rowOp({ kind, id }, BASELINE)]);
-  await deps.institutions.append((view) => ({ drafts: changes.flatMap((change) => draftsOf(view, change)), also }));
+  const also = changes.flatMap(({ kind, id }) => [
+    toRightsStoreOp({ kind, id }),
+    toRightsStoreOp({ kind, id }, BASELINE),
+  ]);
+  await deps.institutions.append((view) => ({
+    drafts: changes.flatMap((change) => buildRightsEntries(view, change)),
+    also,
+  }));
 }
 
-function imported(row: Right | undefined, self: string): Right | undefined {
+function imported(row: RoleGroupOrQuota | undefined, self: string): RoleGroupOrQuota | undefined {
   if (row === undefined) return undefined;
   const bounded = Object.entries(row).map(([field, value]) => [
     field,
     typeof value === 'string' ? value.slice(0, TEXT_LENGTH_MAX) : value,
   ]);
-  const isOwnQuota = 'amount' in row && row.users.some((user) => row.name === ownQuotaName(user));
+  const isOwnQuota = 'amount' in row && row.users.some((user) => row.name === getPersonalQuotaName(user));
   return {
     ...Object.fromEntries(bounded),
-    ...(isOwnQuota && { description: OWN_QUOTA_DESCRIPTION }),
+    ...(isOwnQuota && { description: PERSONAL_QUOTA_DESCRIPTION }),
     importedFrom: self,
   };
 }
 
 /** Writes the roles, groups and quotas in these logs as store rows, for a downgrade of the node `self`. */
-export async function exportRows(store: Store, logs: readonly string[], self: string): Promise<void> {
-  const baseline = await readRows(store, BASELINE);
+export async function exportLegacyRightsRows(store: Store, logs: readonly string[], self: string): Promise<void> {
+  const baseline = await readRightsRows(store, BASELINE);
   // The node has not started since an earlier export, so the rows are newer than the log.
   if (RIGHTS_KINDS.some((kind) => baseline[kind].size > 0)) return;
   const rights = await storedRights(store, logs, self);
@@ -66,7 +83,7 @@ export async function exportRows(store: Store, logs: readonly string[], self: st
   for (const kind of RIGHTS_KINDS) {
     for (const { importedFrom: _, ...after } of rows[kind]) {
       const change = { kind, id: after.id, after };
-      ops.push(rowOp(change), rowOp(change, BASELINE));
+      ops.push(toRightsStoreOp(change), toRightsStoreOp(change, BASELINE));
     }
   }
   await store.commit(ops);
@@ -76,7 +93,7 @@ export async function exportRows(store: Store, logs: readonly string[], self: st
  * Selects the quotas to export. The older version would sum imports from several nodes, and allows one default per
  * kind.
  */
-function quotasOfNode(rights: Rights, self: string): Right<'quota'>[] {
+function quotasOfNode(rights: InstitutionRights, self: string): RoleGroupOrQuota<'quota'>[] {
   const active = [...rights.quota.values()].filter(({ deleted }) => !deleted);
   return [...rights.quota.values()].flatMap((quota) => {
     if (quota.defaultFor !== null && quota === defaultQuota(active, quota.defaultFor, self)) return [quota];
@@ -85,15 +102,15 @@ function quotasOfNode(rights: Rights, self: string): Right<'quota'>[] {
   });
 }
 
-async function storedRights(store: Store, logs: readonly string[], self: string): Promise<Rights> {
+async function storedRights(store: Store, logs: readonly string[], self: string): Promise<InstitutionRights> {
   const records = new Map<string, StoredRecord>();
-  for (const prefix of logs.flatMap((id) => Object.values(RECORD_KINDS).map((kind) => `${id}/${kind}`))) {
-    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, below(prefix))) {
+  for (const prefix of logs.flatMap((id) => Object.values(RIGHTS_RECORD_KINDS).map((kind) => `${id}/${kind}`))) {
+    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, keyRangeUnder(prefix))) {
       const record = readJson(bytes) as StoredRecord;
       records.set(record.id, record);
     }
   }
   const list = (kind: string): unknown[] =>
-    [...records.values()].flatMap((one) => (one.kind === kind && toPlain(one)) || []);
-  return rightsIn((kind) => list(kind) as Records[RightsRecordKind][], self);
+    [...records.values()].flatMap((one) => (one.kind === kind && toPlainRecord(one)) || []);
+  return readRightsFromRecords((kind) => list(kind) as RecordsByKind[RightsRecordKind][], self);
 }

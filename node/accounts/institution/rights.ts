@@ -1,7 +1,7 @@
 /** The roles, groups and quotas of one institution, and the interface of the store that keeps them. */
 import { z } from 'zod';
 import { entityId } from '../../../protocol/account/kind.js';
-import { quotaTerms } from '../../../protocol/account/kinds/rights.js';
+import { quotaFieldsSchema } from '../../../protocol/account/kinds/rights.js';
 
 const members = z.array(entityId);
 const common = z.object({
@@ -16,22 +16,22 @@ const common = z.object({
 export const RIGHTS_SCHEMAS = {
   role: common.extend({ description: z.string(), type: z.string() }),
   group: common.extend({ roles: members }),
-  quota: common.extend({ ...quotaTerms.shape, groups: members }),
+  quota: common.extend({ ...quotaFieldsSchema.shape, groups: members }),
 };
 
 export const RIGHTS_KINDS = ['role', 'group', 'quota'] as const;
 export type RightsKind = (typeof RIGHTS_KINDS)[number];
-export type Right<K extends RightsKind = RightsKind> = Readonly<z.output<(typeof RIGHTS_SCHEMAS)[K]>>;
+export type RoleGroupOrQuota<K extends RightsKind = RightsKind> = Readonly<z.output<(typeof RIGHTS_SCHEMAS)[K]>>;
 
 /** An immutable snapshot of an institution's roles, groups and quotas, by id. */
-export type Rights = { readonly [K in RightsKind]: ReadonlyMap<string, Right<K>> };
+export type InstitutionRights = { readonly [K in RightsKind]: ReadonlyMap<string, RoleGroupOrQuota<K>> };
 
 /** A change to a role, group or quota. Omit `before` to create the record, or `after` to purge it. */
 export interface RightsChange {
   kind: RightsKind;
   id: string;
-  before?: Right | undefined;
-  after?: Right | undefined;
+  before?: RoleGroupOrQuota | undefined;
+  after?: RoleGroupOrQuota | undefined;
 }
 
 export interface RightsStore {
@@ -39,32 +39,33 @@ export interface RightsStore {
   readonly self?: string;
   start(): Promise<void>;
   /** Returns the roles, groups and quotas of this node's institution. */
-  own(): Rights;
+  own(): InstitutionRights;
   /** Returns the roles, groups and quotas of an account's institution, or undefined if unknown on this node. */
-  of(account: string): Rights | undefined;
+  of(account: string): InstitutionRights | undefined;
   /** Returns the rights of the one institution that may define `role` in permissions on the data of `owner`. */
-  defining(role: string, owner: string): Rights | undefined;
+  defining(role: string, owner: string): InstitutionRights | undefined;
   /** PeerId of the node at which a user signed up. */
   nodeOf(account: string): string | undefined;
   /** Saves the changes atomically. `decide` sees all earlier changes at this node. */
-  update(decide: (own: Rights) => RightsChange[]): Promise<void>;
+  update(decide: (own: InstitutionRights) => RightsChange[]): Promise<void>;
 }
 
-export function rightsFrom(recordsOf: (kind: RightsKind) => Iterable<Right>): Rights {
-  const byId = <K extends RightsKind>(kind: K) => new Map([...recordsOf(kind)].map((one) => [one.id, one as Right<K>]));
+export function buildRightsSnapshot(recordsOf: (kind: RightsKind) => Iterable<RoleGroupOrQuota>): InstitutionRights {
+  const byId = <K extends RightsKind>(kind: K) =>
+    new Map([...recordsOf(kind)].map((one) => [one.id, one as RoleGroupOrQuota<K>]));
   return { role: byId('role'), group: byId('group'), quota: byId('quota') };
 }
 
-export function groupsIn(rights: Rights, account: string): Right<'group'>[] {
+export function listUserGroups(rights: InstitutionRights, account: string): RoleGroupOrQuota<'group'>[] {
   return [...rights.group.values()].filter(({ deleted, users }) => !deleted && users.includes(account));
 }
 
 /** Returns the active or the deleted records in order of creation. */
-export function listed<T extends Right>(records: ReadonlyMap<string, T>, deleted: boolean): T[] {
+export function listByDeletedState<T extends RoleGroupOrQuota>(records: ReadonlyMap<string, T>, deleted: boolean): T[] {
   return [...records.values()].filter((one) => one.deleted === deleted).sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-export function withoutUser(rights: Rights, kind: RightsKind, account: string): RightsChange[] {
+export function buildUserRemovalChanges(rights: InstitutionRights, kind: RightsKind, account: string): RightsChange[] {
   return [...rights[kind].values()]
     .filter(({ users }) => users.includes(account))
     .map((before) => {
@@ -74,9 +75,9 @@ export function withoutUser(rights: Rights, kind: RightsKind, account: string): 
 }
 
 /** The name of the quota that `galaxy-node user quota` sets. */
-export function ownQuotaName(account: string): string {
+export function getPersonalQuotaName(account: string): string {
   return `User ${account}`;
 }
 
 /** Description of a personal quota. It names no user, because erasure cannot remove text from the institution's log. */
-export const OWN_QUOTA_DESCRIPTION = 'For one user';
+export const PERSONAL_QUOTA_DESCRIPTION = 'For one user';

@@ -3,52 +3,52 @@
  * format of 0.2.0. It also serves programs that construct `Roles` or `Quotas` without an institution's log.
  */
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
+  buildRightsSnapshot,
+  type InstitutionRights,
   RIGHTS_KINDS,
   RIGHTS_SCHEMAS,
-  type Right,
-  type Rights,
   type RightsChange,
   type RightsKind,
   type RightsStore,
-  rightsFrom,
+  type RoleGroupOrQuota,
 } from './rights.js';
 
 /** Reads all roles, groups and quotas from store rows. `prefix` is prepended to the three namespaces. */
-export async function readRows(store: Pick<Store, 'iterate'>, prefix = ''): Promise<Rights> {
-  const rows: Record<RightsKind, Right[]> = { role: [], group: [], quota: [] };
+export async function readRightsRows(store: Pick<Store, 'iterate'>, prefix = ''): Promise<InstitutionRights> {
+  const rows: Record<RightsKind, RoleGroupOrQuota[]> = { role: [], group: [], quota: [] };
   for (const kind of RIGHTS_KINDS) {
     for await (const [, value] of store.iterate(prefix + kind))
       rows[kind].push(RIGHTS_SCHEMAS[kind].parse(readJson(value)));
   }
-  return rightsFrom((kind) => rows[kind]);
+  return buildRightsSnapshot((kind) => rows[kind]);
 }
 
-export function rowOp({ kind, id: key, after }: RightsChange, prefix = ''): StoreOp {
+export function toRightsStoreOp({ kind, id: key, after }: RightsChange, prefix = ''): StoreOp {
   const ns = prefix + kind;
   return after === undefined ? { ns, key, delete: true } : { ns, key, value: JSON.stringify(after) };
 }
 
-export class RowRights implements RightsStore {
-  private rights = rightsFrom(() => []);
-  private readonly writing = new Limit(1);
+export class RowBackedRightsStore implements RightsStore {
+  private rights = buildRightsSnapshot(() => []);
+  private readonly writing = new Semaphore(1);
 
   constructor(private readonly store: Store) {}
 
   async start(): Promise<void> {
-    this.rights = await readRows(this.store);
+    this.rights = await readRightsRows(this.store);
   }
 
-  own(): Rights {
+  own(): InstitutionRights {
     return this.rights;
   }
 
-  of(): Rights {
+  of(): InstitutionRights {
     return this.rights;
   }
 
-  defining(): Rights {
+  defining(): InstitutionRights {
     return this.rights;
   }
 
@@ -56,10 +56,10 @@ export class RowRights implements RightsStore {
     return undefined;
   }
 
-  update(decide: (own: Rights) => RightsChange[]): Promise<void> {
+  update(decide: (own: InstitutionRights) => RightsChange[]): Promise<void> {
     return this.writing.run(async () => {
-      await this.store.commit(decide(this.rights).map((change) => rowOp(change)));
-      this.rights = await readRows(this.store);
+      await this.store.commit(decide(this.rights).map((change) => toRightsStoreOp(change)));
+      this.rights = await readRightsRows(this.store);
     });
   }
 }

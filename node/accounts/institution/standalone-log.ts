@@ -2,8 +2,8 @@
  * Copies what a node wrote while it was standalone into the log of the institution that it has joined. The entries have to be
  * written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
  */
-import type { Draft } from '../../../protocol/account/entry.js';
-import { deleteFoldedRows } from '../../../protocol/erasure/log-rows.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
+import { deleteDerivedLogRows } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
@@ -34,14 +34,14 @@ export async function retireStandaloneLog(deps: StandaloneLogDeps): Promise<void
   await log.unload?.(lease.standaloneId);
   if (!isUsed) return;
   // Delete only derived rows. After `upgrade --undo` the older version needs an entry for each journal position.
-  await deleteFoldedRows(store, lease.standaloneId);
+  await deleteDerivedLogRows(store, lease.standaloneId);
   await store.commit([progressOp('retired')]);
 }
 
 async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Promise<number> {
   // Appends that began before the node joined must be on disk before they can be read.
   await log.seal(lease.standaloneId);
-  const drafts: Draft[] = [];
+  const drafts: DraftEntry[] = [];
   const write = (progress: Progress) =>
     log.append(lease.id, () => ({ drafts: drafts.splice(0), also: [progressOp(progress)] }));
   let count = 0;
@@ -55,7 +55,7 @@ async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Pr
 }
 
 /** Yields a standalone log's entries in order. Its segments are sequential, so their first entries give the order. */
-async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<Draft> {
+async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<DraftEntry> {
   const segments = [];
   for (const [name, { seq: last }] of Object.entries(await log.vector(id))) {
     const key = parseSegmentKey(name);

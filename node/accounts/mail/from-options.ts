@@ -1,7 +1,7 @@
 /** Creates the node's mail transport from its options. */
 import { readFile } from 'node:fs/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { type Carrier, mailErrors } from './mail.js';
+import { type MailTransport, mailErrors } from './mail.js';
 
 interface MailTransportOptions {
   'mail.server': string | null;
@@ -16,7 +16,7 @@ interface MailTransportOptions {
  * Creates the SMTP transport, or returns undefined if no mail server is configured.
  * @throws `mail/options`
  */
-export async function carrierOf(options: MailTransportOptions): Promise<Carrier | undefined> {
+export async function createMailTransport(options: MailTransportOptions): Promise<MailTransport | undefined> {
   const server = options['mail.server'];
   if (server === null) return undefined;
   const from = options['mail.from'];

@@ -5,12 +5,12 @@
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 
 export const mailErrors = defineErrors('mail', {
@@ -40,19 +40,19 @@ const letter = z.object({
   /** When the unsent message expires, in milliseconds since 1970. */
   until: z.number(),
 });
-export type Letter = z.output<typeof letter>;
+export type MailMessage = z.output<typeof letter>;
 
-export interface Carrier {
+export interface MailTransport {
   /** Sends one e-mail. Resolves with `refused` on a permanent failure, and rejects on a failure worth retrying. */
-  carry(letter: Letter): Promise<'accepted' | 'refused'>;
+  carry(letter: MailMessage): Promise<'accepted' | 'refused'>;
 }
 
-export const LETTERS_MAX = 1000;
+export const QUEUED_EMAILS_MAX = 1000;
 const RETRY = { firstMs: 30_000, mostMs: 3_600_000 };
 
-export class Mail implements Part {
-  private readonly waiting = new Map<string, { letter: Letter; tries: number; due: number }>();
-  private readonly background: Background;
+export class Mail implements LifecycleService {
+  private readonly waiting = new Map<string, { letter: MailMessage; tries: number; due: number }>();
+  private readonly background: BackgroundTasks;
   private wake: (() => void) | undefined;
   private isSending = false;
 
@@ -62,10 +62,10 @@ export class Mail implements Part {
       clock: Clock;
       log: Logger;
       /** The mail transport. Undefined if this node does not send e-mail. */
-      carrier: Carrier | undefined;
+      carrier: MailTransport | undefined;
     },
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   get isOn(): boolean {
@@ -79,7 +79,7 @@ export class Mail implements Part {
   }
 
   /** Replaces the mail transport and retries queued messages immediately. Without a transport they stay on disk. */
-  async use(carrier: Carrier | undefined): Promise<void> {
+  async use(carrier: MailTransport | undefined): Promise<void> {
     if (!this.isOn && carrier !== undefined) await this.load();
     this.deps.carrier = carrier;
     for (const item of this.waiting.values()) if (Number.isFinite(item.due)) item.due = 0;
@@ -103,11 +103,14 @@ export class Mail implements Part {
    * false` it is queued in memory only.
    * @throws `mail/off`, `mail/full`
    */
-  async send(message: Letter, { persist = true } = {}): Promise<void> {
+  async send(message: MailMessage, { persist = true } = {}): Promise<void> {
     if (!this.isOn) throw mailErrors('off');
-    if (this.waiting.size >= LETTERS_MAX && !this.waiting.has(message.id)) {
-      this.deps.log.warn({ letter: message.id, waiting: LETTERS_MAX }, 'failed to queue an e-mail: the queue is full');
-      throw mailErrors('full', { max: LETTERS_MAX });
+    if (this.waiting.size >= QUEUED_EMAILS_MAX && !this.waiting.has(message.id)) {
+      this.deps.log.warn(
+        { letter: message.id, waiting: QUEUED_EMAILS_MAX },
+        'failed to queue an e-mail: the queue is full',
+      );
+      throw mailErrors('full', { max: QUEUED_EMAILS_MAX });
     }
     const item = { letter: letter.parse(message), tries: 0, due: 0 };
     const before = this.waiting.get(message.id);
@@ -127,7 +130,7 @@ export class Mail implements Part {
 
   /** Drops the unsent e-mails to and from an address. */
   erase(address: string): Promise<void> {
-    const matches = ({ to, replyTo }: Partial<Letter> = {}) =>
+    const matches = ({ to, replyTo }: Partial<MailMessage> = {}) =>
       [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
     // Verification mail waits only in memory.
     for (const [id, item] of this.waiting) if (matches(item.letter)) this.waiting.delete(id);
@@ -158,18 +161,18 @@ export class Mail implements Part {
     });
   }
 
-  private async attempt(item: { letter: Letter; tries: number; due: number }): Promise<void> {
+  private async attempt(item: { letter: MailMessage; tries: number; due: number }): Promise<void> {
     const { carrier, clock, log, store } = this.deps;
     const { id, until } = item.letter;
     let outcome: 'accepted' | 'refused' | 'too old' = 'too old';
     if (until > clock.now() && carrier !== undefined) {
       try {
         // Shutdown does not wait for a slow server: the message is on disk and is sent after the next start.
-        outcome = await orAborted(carrier.carry(item.letter), this.background.signal);
+        outcome = await raceWithAbortSignal(carrier.carry(item.letter), this.background.signal);
       } catch (error) {
         if (this.background.signal.aborted) return;
         item.tries += 1;
-        const delay = pauseAfter(item.tries - 1, RETRY);
+        const delay = getExponentialDelayMs(item.tries - 1, RETRY);
         item.due = clock.monotonic() + delay;
         log.warn({ letter: id, err: error, againInMs: delay }, 'failed to send an e-mail; will retry');
         return;

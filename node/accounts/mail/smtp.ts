@@ -1,6 +1,6 @@
 /** SMTP mail transport. This is the only file that imports nodemailer. */
 import { createTransport } from 'nodemailer';
-import type { Carrier, Letter } from './mail.js';
+import type { MailMessage, MailTransport } from './mail.js';
 
 export interface SmtpOptions {
   /** Address of the SMTP server, as HOST:PORT. */
@@ -14,7 +14,7 @@ export interface SmtpOptions {
 /** Timeout for each SMTP step, so that an unresponsive server does not block the queue. */
 const STEP_TIMEOUT_MS = 20_000;
 
-export class Smtp implements Carrier {
+export class Smtp implements MailTransport {
   private readonly transport: ReturnType<typeof createTransport>;
 
   constructor({ server, security, user, password, from }: SmtpOptions) {
@@ -39,7 +39,7 @@ export class Smtp implements Carrier {
     );
   }
 
-  async carry({ id, to, subject, text, replyTo, until }: Letter): Promise<'accepted' | 'refused'> {
+  async carry({ id, to, subject, text, replyTo, until }: MailMessage): Promise<'accepted' | 'refused'> {
     try {
       const headers = { 'Auto-Submitted': 'auto-generated' };
       // Retries reuse the Message-ID so that mail clients deduplicate them. A new message has a different `until`.

@@ -2,10 +2,10 @@
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
-import { broadcastContent, isOn, variant } from './shapes.js';
+import { broadcastContent, isCurrentlyPublished, notificationVariantSchema } from './schemas.js';
 
 export const broadcastErrors = defineErrors('broadcasts', {
   'not-found': { kind: 'not-found', say: 'There is no broadcast with id {id}.', mend: '' },
@@ -19,7 +19,7 @@ export const broadcastErrors = defineErrors('broadcasts', {
 const row = z.object({
   id: z.string(),
   source: z.string().max(255),
-  variant,
+  variant: notificationVariantSchema,
   content: broadcastContent,
   createdAt: z.number(),
   updatedAt: z.number(),
@@ -30,7 +30,7 @@ export type Broadcast = Readonly<z.output<typeof row>>;
 
 const BROADCASTS_MAX = 1000;
 
-export class Broadcasts implements Part {
+export class Broadcasts implements LifecycleService {
   private readonly all = new Map<string, Broadcast>();
 
   constructor(
@@ -47,7 +47,9 @@ export class Broadcasts implements Part {
   /** Lists broadcasts, newest first. `waiting` includes scheduled and expired ones. */
   list({ waiting }: { waiting: boolean }): Broadcast[] {
     const now = this.deps.clock.now();
-    return [...this.all.values()].filter((one) => waiting || isOn(one, now)).sort((a, b) => b.createdAt - a.createdAt);
+    return [...this.all.values()]
+      .filter((one) => waiting || isCurrentlyPublished(one, now))
+      .sort((a, b) => b.createdAt - a.createdAt);
   }
 
   /**

@@ -2,7 +2,7 @@
  * User notifications. They are stored in the recipient's account log, so they follow the user between nodes.
  * Notification settings are an account preference, which urgent notifications ignore.
  */
-import { draftOf } from '../../../protocol/account/entries.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -10,19 +10,24 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts.js';
 import type { Mail } from '../mail/mail.js';
-import { CATEGORIES, isOn, type Preferences, preferences } from './shapes.js';
+import {
+  isCurrentlyPublished,
+  NOTIFICATION_CATEGORIES,
+  type NotificationPreferences,
+  notificationPreferencesSchema,
+} from './schemas.js';
 
 export interface NewNotification {
   source: string;
   variant: 'info' | 'warning' | 'urgent';
-  category: (typeof CATEGORIES)[number];
+  category: (typeof NOTIFICATION_CATEGORIES)[number];
   content: { subject: string; message: string };
   publishedAt?: number | undefined;
   expiresAt?: number | null | undefined;
 }
 
 /** Default lifetime of a notification, as in Galaxy. */
-export const LIFE_MS = 180 * 24 * 3_600_000;
+export const NOTIFICATION_LIFETIME_MS = 180 * 24 * 3_600_000;
 const PREFERENCE = 'notifications';
 const MAIL_LIFETIME_MS = 3 * 24 * 3_600_000;
 
@@ -44,16 +49,22 @@ export class Notifications {
     if (!accounts.isHome(account)) return false;
     const view = await accounts.viewOf(account);
     const owner = view.get('account', account);
-    const chosen = preferencesOf(view)[request.category];
+    const chosen = getNotificationPreferences(view)[request.category];
     if (owner === undefined || owner.deleted || (chosen?.enabled === false && request.variant !== 'urgent'))
       return false;
     const now = clock.now();
     const { source, variant, category, content, publishedAt = now, expiresAt } = request;
     const received = {
-      ...{ id: ids.next(), source, variant, category, content },
-      ...{ createdAt: now, publishedAt, expiresAt: expiresAt ?? now + LIFE_MS },
+      id: ids.next(),
+      source,
+      variant,
+      category,
+      content,
+      createdAt: now,
+      publishedAt,
+      expiresAt: expiresAt ?? now + NOTIFICATION_LIFETIME_MS,
     };
-    await accountLog.append(account, () => [draftOf('notification.received', received)]);
+    await accountLog.append(account, () => [createDraftEntry('notification.received', received)]);
     if (mail.isOn && (chosen?.channels.email || variant === 'urgent') && publishedAt <= now) {
       const text = `${content.message}\n\n${url()}`;
       const letter = { to: owner.email, subject: `Galaxy: ${content.subject.slice(0, 400)}`, text };
@@ -69,7 +80,7 @@ export class Notifications {
   shown(view: AccountView): NotificationRecord[] {
     const now = this.deps.clock.now();
     return [...view.list('notification')]
-      .filter((one) => !one.deleted && isOn(one, now))
+      .filter((one) => !one.deleted && isCurrentlyPublished(one, now))
       .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
   }
 
@@ -96,8 +107,8 @@ export class Notifications {
     return changed;
   }
 
-  async choose(account: string, request: Preferences): Promise<Preferences> {
-    const before = preferencesOf(await this.deps.accounts.viewOf(account));
+  async choose(account: string, request: NotificationPreferences): Promise<NotificationPreferences> {
+    const before = getNotificationPreferences(await this.deps.accounts.viewOf(account));
     const after = { ...before, ...request };
     await this.deps.accounts.setPreferences(account, { [PREFERENCE]: after });
     return after;
@@ -105,8 +116,11 @@ export class Notifications {
 }
 
 /** Returns the user's notification preferences, with defaults filled in. */
-export function preferencesOf(view: AccountView): Preferences {
-  const stored = preferences.safeParse(view.get('account', view.account)?.preferences[PREFERENCE]);
-  const defaults = CATEGORIES.map((category) => [category, { enabled: true, channels: { push: true, email: false } }]);
+export function getNotificationPreferences(view: AccountView): NotificationPreferences {
+  const stored = notificationPreferencesSchema.safeParse(view.get('account', view.account)?.preferences[PREFERENCE]);
+  const defaults = NOTIFICATION_CATEGORIES.map((category) => [
+    category,
+    { enabled: true, channels: { push: true, email: false } },
+  ]);
   return { ...Object.fromEntries(defaults), ...(stored.success ? stored.data : {}) };
 }

@@ -25,16 +25,16 @@ export const openIdErrors = defineErrors('openid', {
 });
 
 /** State of an OpenID Connect flow, which the browser stores encrypted while the user is at the provider. */
-export const flow = z.object({
+export const openIdFlowSchema = z.object({
   provider: z.string(),
   redirectUri: z.string(),
   state: z.string(),
   nonce: z.string(),
   verifier: z.string(),
 });
-export type Flow = z.output<typeof flow>;
+export type OpenIdFlowState = z.output<typeof openIdFlowSchema>;
 
-export interface Claims {
+export interface OpenIdClaims {
   provider: string;
   issuer: string;
   subject: string;
@@ -68,7 +68,7 @@ export class OpenId {
    * Builds the provider's authorisation URL and the state for a new flow.
    * @throws `openid/no-provider`, `openid/away`
    */
-  async begin(id: string, redirectUri: string): Promise<{ url: string; flow: Flow }> {
+  async begin(id: string, redirectUri: string): Promise<{ url: string; flow: OpenIdFlowState }> {
     const { scopes } = this.provider(id);
     const config = await this.configuration(id, 'code');
     const [state, nonce, verifier] = [client.randomState(), client.randomNonce(), client.randomPKCECodeVerifier()];
@@ -87,11 +87,17 @@ export class OpenId {
    * Exchanges the authorisation code for the user's claims. `query` is the callback URL's query string.
    * @throws `openid/refused`, `openid/away`
    */
-  async finish({ provider, redirectUri, state, nonce, verifier }: Flow, query: string): Promise<Claims> {
+  async finish(
+    { provider, redirectUri, state, nonce, verifier }: OpenIdFlowState,
+    query: string,
+  ): Promise<OpenIdClaims> {
     const config = await this.configuration(provider, 'code');
     try {
       const tokens = await client.authorizationCodeGrant(config, new URL(`${redirectUri}?${query}`), {
-        ...{ expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier, idTokenExpected: true },
+        expectedState: state,
+        expectedNonce: nonce,
+        pkceCodeVerifier: verifier,
+        idTokenExpected: true,
       });
       return claimsOf(provider, tokens.claims(), tokens.id_token);
     } catch (error) {
@@ -103,7 +109,7 @@ export class OpenId {
    * Verifies a recent ID token forwarded by another node.
    * @throws `openid/refused`, `openid/no-provider`
    */
-  async check(issuer: string, idToken: string, nonce: string): Promise<Claims> {
+  async check(issuer: string, idToken: string, nonce: string): Promise<OpenIdClaims> {
     const provider = this.providers.find((one) => one.issuer === issuer)?.id;
     if (provider === undefined) throw openIdErrors('no-provider', { provider: issuer });
     const config = await this.configuration(provider, 'id_token');
@@ -156,12 +162,15 @@ async function discover(
   return config;
 }
 
-function claimsOf(provider: string, claims: client.IDToken | undefined, idToken: string | undefined): Claims {
+function claimsOf(provider: string, claims: client.IDToken | undefined, idToken: string | undefined): OpenIdClaims {
   if (claims === undefined || idToken === undefined) throw new Error('the provider returned no ID token');
   const { iss: issuer, sub: subject, email, email_verified: verified, preferred_username, name } = claims;
   const text = (value: unknown) => (typeof value === 'string' && value.length <= 255 ? value : '');
   return {
-    ...{ provider, issuer, subject, idToken },
+    provider,
+    issuer,
+    subject,
+    idToken,
     email: verified === false ? '' : text(email),
     emailVerified: verified === true,
     name: text(preferred_username) || text(name),

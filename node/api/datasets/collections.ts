@@ -4,22 +4,26 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { sampleSheet } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { ElementFacts } from '../../data/collections/collections.js';
-import { ELEMENTS_MAX, type NewElement, RANKS_MAX } from '../../data/collections/new-collection.js';
-import { checkedSheet } from '../../data/collections/sample-sheet.js';
-import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
-import type { CollectionFacts } from '../../data/datasets/facts.js';
-import type { OwnedFolder } from '../../data/libraries/libraries.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { requireHistory } from '../http/auth.js';
+import type { CollectionElementInfo } from '../../data/collections/collections.js';
+import {
+  COLLECTION_ELEMENTS_MAX,
+  COLLECTION_LEVELS_MAX,
+  type NewElement,
+} from '../../data/collections/new-collection.js';
+import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
+import { columnDefinitionsSchema } from '../../data/collections/sample-sheet-columns.js';
+import type { CollectionInfo } from '../../data/datasets/item-info.js';
+import type { LibraryFolderWithView } from '../../data/libraries/libraries.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { LongList } from '../http/long-json.js';
-import { paging } from '../http/queries.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { pagingParams } from '../http/queries.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
 import { collectionElement, collectionSummary } from '../serializers/collection.js';
-import { longCollection } from '../serializers/long-collection.js';
+import { serializeCollectionLazily } from '../serializers/long-collection.js';
 
 interface ElementBody {
   name: string;
@@ -38,24 +42,24 @@ function elementSchema(depth: number): z.ZodType<ElementBody> {
     name: z.string().max(1024),
     src: z.enum(['hda', 'hdca', 'ldda', 'new_collection']),
     id: entityId.nullish(),
-    tags: tagTexts.nullish(),
+    tags: requestTagsSchema.nullish(),
     collection_type: z.string().max(255).nullish(),
     element_identifiers: (depth > 0
-      ? z.array(elementSchema(depth - 1)).max(ELEMENTS_MAX)
+      ? z.array(elementSchema(depth - 1)).max(COLLECTION_ELEMENTS_MAX)
       : z.array(z.never()).max(0)
     ).nullish(),
   });
 }
 
-export const newCollection = z.object({
+export const newCollectionSchema = z.object({
   name: z.string().max(1024).nullish(),
   collection_type: z.string().min(1).max(255),
-  element_identifiers: z.array(elementSchema(RANKS_MAX - 1)).max(ELEMENTS_MAX),
+  element_identifiers: z.array(elementSchema(COLLECTION_LEVELS_MAX - 1)).max(COLLECTION_ELEMENTS_MAX),
   history_id: entityId.optional(),
-  copy_elements: flag.optional(),
-  hide_source_items: flag.optional(),
-  tags: tagTexts.optional(),
-  column_definitions: columnDefinitions.nullish(),
+  copy_elements: booleanParam.optional(),
+  hide_source_items: booleanParam.optional(),
+  tags: requestTagsSchema.optional(),
+  column_definitions: columnDefinitionsSchema.nullish(),
   rows: sampleSheet.shape.rows.nullish(),
 });
 
@@ -63,27 +67,29 @@ export const newCollection = z.object({
 const UNNAMED = 'Unnamed collection';
 
 const showQuery = z.object({ view: z.enum(['collection', 'element', 'element-reference']).optional() });
-const contentsQuery = z.object(paging);
+const contentsQuery = z.object(pagingParams);
 
 type CreationUses = 'histories' | 'collections' | 'libraries';
 type Uses = CreationUses | 'toolbox';
 
 export const collectionRoutes: Routes<Uses> = (app, deps) => {
   const { collections } = deps;
-  const readable = (request: FastifyRequest) => readableCollection(deps, request);
+  const readable = (request: FastifyRequest) => getReadableCollection(deps, request);
 
   app.post('/api/dataset_collections', async (request) =>
-    createCollection(deps, requireHistory(request), parse(newCollection, request.body)),
+    createCollection(deps, requireAnyAccount(request), parse(newCollectionSchema, request.body)),
   );
 
   app.get('/api/dataset_collections/:id', async (request) => {
     const wanted = parse(showQuery, request.query);
     const { view, facts } = await readable(request);
-    return wanted.view === 'collection' ? collectionSummary(facts) : longCollection(collections, view, facts);
+    return wanted.view === 'collection'
+      ? collectionSummary(facts)
+      : serializeCollectionLazily(collections, view, facts);
   });
 
   app.put('/api/dataset_collections/:id', async (request) =>
-    updateCollection(deps, requireHistory(request), entityIdParam(request.params), request.body),
+    updateCollection(deps, requireAnyAccount(request), entityIdParam(request.params), request.body),
   );
 
   // `:parent` is the id of a nested collection, or of the collection itself.
@@ -95,7 +101,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
     const facts = parent === outer ? whole : collections.within(view, outer, parent);
     // Omit the elements of nested collections; the client requests them when the user opens one.
     const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
-    return new LongList(elements, (one) => collectionElement(one, outer, facts.record.sheet));
+    return new LazyJsonList(elements, (one) => collectionElement(one, outer, facts.record.sheet));
   });
 
   app.get('/api/dataset_collections/:id/attributes', async (request) => {
@@ -113,7 +119,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
 
   // Lists the converters that apply to every element of the collection.
   app.get('/api/dataset_collections/:id/suitable_converters', async (request) => {
-    const { extensions } = await collections.read(requireHistory(request).view, entityIdParam(request.params));
+    const { extensions } = await collections.read(requireAnyAccount(request).view, entityIdParam(request.params));
     const [first = [], ...others] = extensions.map((extension) =>
       (deps.toolbox.convertersOf?.(extension) ?? []).map((one) => ({ ...one, extension })),
     );
@@ -128,17 +134,17 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/dataset_collection_element/:id', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const found = collections.element(view, entityIdParam(request.params));
     return collectionElement(found.element, found.outer);
   });
 };
 
 const collectionChange = z.object({
-  name: z.string().overwrite(originalText).min(1).max(1024).nullish(),
-  tags: tagTexts.nullish(),
-  deleted: flag.nullish(),
-  visible: flag.nullish(),
+  name: z.string().overwrite(unescapeActiveMarkup).min(1).max(1024).nullish(),
+  tags: requestTagsSchema.nullish(),
+  deleted: booleanParam.nullish(),
+  visible: booleanParam.nullish(),
 });
 
 /**
@@ -147,32 +153,32 @@ const collectionChange = z.object({
  */
 export async function updateCollection(
   { collections }: Pick<ApiDeps, 'collections'>,
-  { account, view }: ReturnType<typeof requireHistory>,
+  { account, view }: ReturnType<typeof requireAnyAccount>,
   id: string,
   body: unknown,
 ) {
   const changes = Object.entries(parse(collectionChange, body)).filter(([, value]) => value != null);
   const facts = await collections.update(account, id, Object.fromEntries(changes));
-  return longCollection(collections, view, facts);
+  return serializeCollectionLazily(collections, view, facts);
 }
 
 /**
  * Loads the collection in the request path, if the caller owns it or may read its history.
  * @throws `histories/not-accessible` and the errors of `Collections.get`
  */
-export async function readableCollection(
+export async function getReadableCollection(
   { histories, collections }: Pick<ApiDeps, 'histories' | 'collections'>,
   request: FastifyRequest,
-): Promise<{ view: AccountView; facts: CollectionFacts }> {
+): Promise<{ view: AccountView; facts: CollectionInfo }> {
   const id = entityIdParam(request.params);
-  const view = (await histories.items.collectionHolder(request.caller, id)) ?? requireHistory(request).view;
+  const view = (await histories.items.collectionHolder(request.caller, id)) ?? requireAnyAccount(request).view;
   return { view, facts: await collections.read(view, id) };
 }
 
 export async function createCollection(
   deps: Pick<ApiDeps, CreationUses>,
-  caller: ReturnType<typeof requireHistory>,
-  body: z.output<typeof newCollection>,
+  caller: ReturnType<typeof requireAnyAccount>,
+  body: z.output<typeof newCollectionSchema>,
 ) {
   const { histories, collections, libraries } = deps;
   const history = await histories.target(caller.view, body.history_id);
@@ -190,15 +196,15 @@ export async function createCollection(
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),
   });
-  return longCollection(collections, caller.view, facts);
+  return serializeCollectionLazily(collections, caller.view, facts);
 }
 
 /** Creates a collection in a library folder. As in Galaxy, it appears in no listing; only the response has its id. */
 export async function createLibraryCollection(
   { collections, libraries, datasets }: Pick<ApiDeps, 'collections' | 'libraries' | 'datasets'>,
-  caller: ReturnType<typeof requireHistory>,
-  place: OwnedFolder,
-  body: z.output<typeof newCollection>,
+  caller: ReturnType<typeof requireAnyAccount>,
+  place: LibraryFolderWithView,
+  body: z.output<typeof newCollectionSchema>,
 ) {
   const copies = new Map<string, string>();
   const copy = async (id: string, view: AccountView) => {
@@ -222,15 +228,15 @@ export async function createLibraryCollection(
   const facts = await collections
     .through(libraries.writer.adding(place.view, place.adder))
     .create(place.view.account, wanted);
-  return longCollection(collections, place.view, facts);
+  return serializeCollectionLazily(collections, place.view, facts);
 }
 
-function toCollectionSpec(body: z.output<typeof newCollection>, copies: ReadonlyMap<string, string>) {
+function toCollectionSpec(body: z.output<typeof newCollectionSchema>, copies: ReadonlyMap<string, string>) {
   return {
     name: body.name || UNNAMED,
     type: body.collection_type,
     elements: body.element_identifiers.map((one) => newElement(one, copies)),
-    sheet: checkedSheet(
+    sheet: validateSampleSheet(
       body.collection_type,
       { columns: body.column_definitions, rows: body.rows },
       body.element_identifiers.map(({ name }) => name),
@@ -241,13 +247,13 @@ function toCollectionSpec(body: z.output<typeof newCollection>, copies: Readonly
 /** Recursively replaces references to existing collections with their elements. */
 function expandCollectionRefs(
   one: ElementBody,
-  inner: (id: string) => { type: string; elements: readonly ElementFacts[] },
+  inner: (id: string) => { type: string; elements: readonly CollectionElementInfo[] },
 ): ElementBody {
   const { name, src, id, element_identifiers: elements } = one;
   if (src === 'new_collection')
     return { ...one, element_identifiers: elements?.map((each) => expandCollectionRefs(each, inner)) };
   if (src !== 'hdca' || !id) return one;
-  const nested = (type: string, list: readonly ElementFacts[]): Omit<ElementBody, 'name'> => ({
+  const nested = (type: string, list: readonly CollectionElementInfo[]): Omit<ElementBody, 'name'> => ({
     src: 'new_collection',
     collection_type: type,
     element_identifiers: list.map(({ identifier, dataset, collection, elements = [] }) => ({

@@ -5,21 +5,21 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
-import { jobsOfTools } from '../../data/datasets/job-queries.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { findJobsByTool } from '../../data/datasets/job-queries.js';
 import { CONVERTER_INPUT, CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { shape } from '../http/queries.js';
+import { fieldSelectionParams } from '../http/queries.js';
 import { entityIdParam, parse } from '../http/validation.js';
 import { datasetDetailed } from '../serializers/dataset.js';
-import { chooseItemKeys } from '../serializers/item-keys.js';
+import { selectHistoryItemFields } from '../serializers/item-keys.js';
 
 type Uses = 'histories' | 'datasets' | 'datatypes' | 'toolbox' | 'jobs';
 
-export const convertedRoutes: Routes<Uses> = (app, deps) => {
+export const datasetConversionRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets, datatypes } = deps;
 
   const source = async ({ caller, params }: FastifyRequest) => {
@@ -38,14 +38,14 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/datasets/:id/converted/:ext', async (request) => {
     const { view, facts } = await source(request);
-    const wanted = parse(z.object(shape), request.query);
+    const wanted = parse(z.object(fieldSelectionParams), request.query);
     const { ext } = request.params as { ext: string };
     // Derive the job id before any await, so that concurrent requests share one job.
     const job = nextJobId(view, facts.id, ext);
     const known = (await listConversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
     const found = known ?? (await convert(deps, request, view, facts, { to: ext, job }));
     if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
-    return chooseItemKeys(found, () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
+    return selectHistoryItemFields(found, () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
   });
 };
 
@@ -53,15 +53,15 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
 async function listConversions(
   { datasets, toolbox }: Pick<ApiDeps, 'datasets' | 'toolbox'>,
   view: AccountView,
-  { id, extension }: DatasetFacts,
-): Promise<DatasetFacts[]> {
+  { id, extension }: DatasetInfo,
+): Promise<DatasetInfo[]> {
   const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
   const usesDataset = ({ inputs, cancelled }: JobRecord) =>
     !cancelled &&
     Object.values(inputs)
       .flat()
       .some((one) => one.id === id);
-  return (await jobsOfTools(view, tools, usesDataset)).reverse().flatMap(({ outputs }) => {
+  return (await findJobsByTool(view, tools, usesDataset)).reverse().flatMap(({ outputs }) => {
     const output = datasets.find(view, Object.values(outputs)[0] ?? '');
     return output && !output.deleted && output.state !== 'error' ? [output] : [];
   });
@@ -69,7 +69,7 @@ async function listConversions(
 
 function nextJobId(view: AccountView, dataset: string, to: string): string {
   for (let before = 0; ; before++) {
-    const id = derivedId(dataset, 'converted', to, before);
+    const id = deriveEntityId(dataset, 'converted', to, before);
     if (view.get('job', id) === undefined) return id;
   }
 }
@@ -78,9 +78,9 @@ async function convert(
   { histories, datasets, toolbox, jobs }: Pick<ApiDeps, Uses>,
   { caller }: FastifyRequest,
   view: AccountView,
-  facts: DatasetFacts,
+  facts: DatasetInfo,
   { to, job }: { to: string; job: string },
-): Promise<DatasetFacts> {
+): Promise<DatasetInfo> {
   const { id, record, genomeBuild } = facts;
   const converters = toolbox.convertersOf?.(facts.extension) ?? [];
   const converter = converters.find((one) => one.to === to);
@@ -99,12 +99,17 @@ async function convert(
   if (facts.content === undefined) throw datasetErrors('not-ready', { name: record.name, state: facts.state });
   const history = await histories.target(view, record.history);
   const submission = {
-    ...{ tool: tool.id, toolVersion: tool.version, history: history.id },
+    tool: tool.id,
+    toolVersion: tool.version,
+    history: history.id,
     state: { [CONVERTER_INPUT]: { src: 'hda', id } },
     inputs: { [CONVERTER_INPUT]: [{ kind: 'dataset' as const, id }] },
     outputs: [
       {
-        ...{ name: CONVERTER_OUTPUT, label: record.name, extension: to, hidden: true },
+        name: CONVERTER_OUTPUT,
+        label: record.name,
+        extension: to,
+        hidden: true,
         ...(genomeBuild === '?' ? {} : { genomeBuild }),
       },
     ],

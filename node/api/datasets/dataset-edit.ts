@@ -5,17 +5,17 @@
  */
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { attributeChange, attributesOf } from '../../data/datasets/attributes.js';
+import { computeAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
-import { isNobody, requireHistory } from '../http/auth.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { isAnonymousCaller, requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parse } from '../http/validation.js';
-import { datasetForms, NO_CONVERSION } from '../serializers/dataset-edit.js';
-import { genomeBuilds } from './genomes.js';
-import { chosenRoles, permissionInputs } from './permission-forms.js';
+import { buildDatasetEditForms, CONVERSION_UNSUPPORTED_MESSAGE } from '../serializers/dataset-edit.js';
+import { listGenomeBuildOptions } from './genomes.js';
+import { buildPermissionInputs, parseSelectedRoles } from './permission-forms.js';
 
 const editQuery = z.object({ dataset_id: entityId });
 const editBody = z.looseObject({
@@ -43,15 +43,15 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
   const { datasets, datatypes } = deps;
 
   app.get('/dataset/get_edit', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const facts = requireEditable(datasets.get(view, parse(editQuery, request.query).dataset_id));
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
-    const permissions = permissionInputs(deps.accounts, view, current);
-    return datasetForms(facts, datatypes, genomeBuilds(view, deps.tables), permissions);
+    const permissions = buildPermissionInputs(deps.accounts, view, current);
+    return buildDatasetEditForms(facts, datatypes, listGenomeBuildOptions(view, deps.tables), permissions);
   });
 
   app.put('/dataset/set_edit', async (request): Promise<EditResponse> => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const form = parse(editBody, request.body);
     const facts = datasets.get(caller.view, form.dataset_id);
     try {
@@ -66,8 +66,8 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
 
 function edit(
   { accounts, histories, datasets, datatypes }: Pick<ApiDeps, Uses>,
-  caller: ReturnType<typeof requireHistory>,
-  facts: DatasetFacts,
+  caller: ReturnType<typeof requireAnyAccount>,
+  facts: DatasetInfo,
   form: Form,
 ) {
   const { account } = caller;
@@ -95,10 +95,10 @@ function edit(
       if (extension === facts.extension) return success(`The detected type is ${extension}, so nothing was changed.`);
       return success(`The type was detected and changed to ${extension}.`);
     },
-    conversion: () => ({ message: NO_CONVERSION, status: 'danger' }),
+    conversion: () => ({ message: CONVERSION_UNSUPPORTED_MESSAGE, status: 'danger' }),
     async permission() {
-      if (isNobody(caller)) throw apiErrors('sign-in-needed');
-      const chosen = chosenRoles(accounts, caller.view, form);
+      if (isAnonymousCaller(caller)) throw apiErrors('sign-in-needed');
+      const chosen = parseSelectedRoles(accounts, caller.view, form);
       await histories.sharing.setPermissions(caller, caller.view, facts.id, chosen);
       return success('Your changes completed successfully.');
     },
@@ -107,9 +107,13 @@ function edit(
 }
 
 /** Returns only the attributes that the form changed, because saved values override later auto-detection. */
-function attributesChange(facts: DatasetFacts, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
+function attributesChange(facts: DatasetInfo, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
   const { name, info, annotation, dbkey } = parse(attributesForm, form);
-  const { change: metadata, problem } = attributeChange(facts, attributesOf(facts.extension, datatypes), form);
+  const { change: metadata, problem } = computeAttributeChange(
+    facts,
+    getEditableAttributes(facts.extension, datatypes),
+    form,
+  );
   if (problem !== undefined) throw apiErrors('bad-parameter', { parameter: problem.name, reason: problem.reason });
   const note = annotation === undefined ? undefined : annotation || null;
   return {
@@ -121,7 +125,7 @@ function attributesChange(facts: DatasetFacts, form: Form, datatypes: ApiDeps['d
   };
 }
 
-function requireEditable(facts: DatasetFacts): DatasetFacts {
+function requireEditable(facts: DatasetInfo): DatasetInfo {
   if (facts.purged) throw datasetErrors('is-purged', { name: facts.record.name });
   return facts;
 }

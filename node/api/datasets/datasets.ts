@@ -7,46 +7,56 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { HashFunction } from '../../data/datasets/checksums.js';
 import type { ContentsQuery } from '../../data/datasets/contents.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
-import { TERMINAL } from '../../data/datasets/job-state.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import { RowReader } from '../../data/datasets/row-reader.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { requireHistory } from '../http/auth.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { LongList } from '../http/long-json.js';
-import { filters, paging, shape } from '../http/queries.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { sendText } from '../http/text.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { fieldSelectionParams, filterParams, pagingParams } from '../http/queries.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { sendJsonString } from '../http/text.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
-import { classNameOf } from '../libraries/library-datasets.js';
+import { getDatatypeClassName } from '../libraries/library-datasets.js';
 import { datasetDetailed } from '../serializers/dataset.js';
-import { extraFiles, hashesOf, inheritanceChain, storageDetails } from '../serializers/dataset-details.js';
-import { chooseItemKeys } from '../serializers/item-keys.js';
-import { jobMetrics, parametersDisplay, stateOf } from '../serializers/job.js';
-import { copiedDataset } from '../serializers/library.js';
-import { longCollection } from '../serializers/long-collection.js';
-import { rawData } from './raw-data.js';
+import {
+  getDatasetCopyChain,
+  listDatasetExtraFiles,
+  serializeDatasetHashes,
+  storageDetails,
+} from '../serializers/dataset-details.js';
+import { selectHistoryItemFields } from '../serializers/item-keys.js';
+import { buildJobParametersDisplay, getApiJobState, jobMetrics } from '../serializers/job.js';
+import { serializeLibraryAssociation } from '../serializers/library.js';
+import { serializeCollectionLazily } from '../serializers/long-collection.js';
+import { readRawDatasetRows } from './raw-data.js';
 
-const listQuery = z.object({ ...filters, ...paging, ...shape, history_id: entityId.optional() });
+const listQuery = z.object({
+  ...filterParams,
+  ...pagingParams,
+  ...fieldSelectionParams,
+  history_id: entityId.optional(),
+});
 
 const showQuery = z.object({
-  ...shape,
+  ...fieldSelectionParams,
   hda_ldda: z.enum(['hda', 'ldda']).optional(),
   data_type: z.string().max(100).optional(),
 });
 
 /** Schema of a dataset update, accepting all of Galaxy's aliases for each field. */
-export const datasetChange = z.object({
-  name: z.string().overwrite(originalText).min(1).max(1024).nullish(),
-  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
-  info: z.string().overwrite(originalText).max(4096).nullish(),
-  misc_info: z.string().overwrite(originalText).max(4096).nullish(),
-  tags: tagTexts.nullish(),
-  deleted: flag.optional(),
-  purged: flag.optional(),
-  visible: flag.optional(),
+export const datasetUpdateSchema = z.object({
+  name: z.string().overwrite(unescapeActiveMarkup).min(1).max(1024).nullish(),
+  annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
+  info: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
+  misc_info: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
+  tags: requestTagsSchema.nullish(),
+  deleted: booleanParam.optional(),
+  purged: booleanParam.optional(),
+  visible: booleanParam.optional(),
   genome_build: z.string().max(255).nullish(),
   dbkey: z.string().max(255).nullish(),
   metadata_dbkey: z.string().max(255).nullish(),
@@ -55,10 +65,10 @@ export const datasetChange = z.object({
   extension: z.string().max(255).nullish(),
 });
 
-const deletion = z.object({ purge: flag.optional() });
+const deletion = z.object({ purge: booleanParam.optional() });
 const batchDeletion = z.object({
   datasets: z.array(z.object({ id: entityId, src: z.enum(['hda', 'ldda']) })).max(1000),
-  purge: flag.optional(),
+  purge: booleanParam.optional(),
 });
 
 const hashRequest = z.object({
@@ -86,7 +96,7 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
   };
 
   app.get('/api/datasets', async (request) => {
-    const { view, account } = requireHistory(request);
+    const { view, account } = requireAnyAccount(request);
     const query = parse(listQuery, request.query);
     const wanted: ContentsQuery = {
       ...(query.q ? { q: query.q } : {}),
@@ -98,15 +108,22 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     const history = query.history_id === undefined ? undefined : histories.own(view, query.history_id);
     await histories.catchUp(view, history ? [history] : view.list('history'));
     const found = await datasets.longPage(view, history?.id, wanted);
-    return new LongList(found.items, (item) => {
+    return new LazyJsonList(found.items, (item) => {
       const detailed = () =>
-        item.kind === 'dataset' ? datasetDetailed(item, datatypes, account) : longCollection(collections, view, item);
-      return chooseItemKeys(item, detailed, { view: query.view, keys: query.keys && ['id', ...query.keys] }, 'summary');
+        item.kind === 'dataset'
+          ? datasetDetailed(item, datatypes, account)
+          : serializeCollectionLazily(collections, view, item);
+      return selectHistoryItemFields(
+        item,
+        detailed,
+        { view: query.view, keys: query.keys && ['id', ...query.keys] },
+        'summary',
+      );
     });
   });
 
   app.delete('/api/datasets', async (request) => {
-    const { account } = requireHistory(request);
+    const { account } = requireAnyAccount(request);
     const body = parse(batchDeletion, request.body);
     const own = body.datasets.filter(({ src }) => src === 'hda').map(({ id }) => id);
     const result = await datasets.deleteAll(account, own, { purge: body.purge ?? false });
@@ -129,25 +146,25 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     if (query.hda_ldda === 'ldda') {
       const place = await libraries.dataset(request.caller, entityIdParam(request.params));
       const found = datasets.facts(place.view, place.dataset);
-      return copiedDataset(place, found, classNameOf(deps, found));
+      return serializeLibraryAssociation(place, found, getDatatypeClassName(deps, found));
     }
     const { view, facts: found } = await facts(request);
-    if (query.data_type === 'raw_data') return rawData(deps, rows, view, found, request);
-    if (query.data_type === 'state') return sendText(reply, dataState(found.state));
+    if (query.data_type === 'raw_data') return readRawDatasetRows(deps, rows, view, found, request);
+    if (query.data_type === 'state') return sendJsonString(reply, dataState(found.state));
     if (query.data_type === 'in_use_state') return isInUse(view, found.id, deps.jobs);
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
-    return chooseItemKeys(found, () => datasetDetailed(found, datatypes, view.account), query, 'detailed');
+    return selectHistoryItemFields(found, () => datasetDetailed(found, datatypes, view.account), query, 'detailed');
   });
 
   app.put('/api/datasets/:id', async (request) => {
-    const { account } = requireHistory(request);
-    return updateDataset(deps, account, entityIdParam(request.params), parse(datasetChange, request.body));
+    const { account } = requireAnyAccount(request);
+    return updateDataset(deps, account, entityIdParam(request.params), parse(datasetUpdateSchema, request.body));
   });
 
   app.delete('/api/datasets/:id', async (request, reply) => {
-    const { account } = requireHistory(request);
+    const { account } = requireAnyAccount(request);
     const purge = parse(deletion, request.query).purge ?? parse(deletion, request.body).purge ?? false;
     const removed = await datasets.delete(account, entityIdParam(request.params), { purge });
     return reply.code(200).send(datasetDetailed(removed, datatypes, account));
@@ -170,12 +187,16 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     const { view, facts: found } = await facts(request);
     const visible = histories.items.visibleTo(request.caller, view);
     const job = found.job && visible.get('job', found.job.id);
-    return parametersDisplay(visible, job && (await histories.items.shownJob(request.caller, view, job)), deps.toolbox);
+    return buildJobParametersDisplay(
+      visible,
+      job && (await histories.items.shownJob(request.caller, view, job)),
+      deps.toolbox,
+    );
   });
 
   app.get('/api/datasets/:id/inheritance_chain', async (request) => {
     const { view, facts: found } = await facts(request);
-    return inheritanceChain(histories.items.visibleTo(request.caller, view), found);
+    return getDatasetCopyChain(histories.items.visibleTo(request.caller, view), found);
   });
 
   app.get('/api/datasets/:id/get_content_as_text', async (request) => {
@@ -184,19 +205,19 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     return { item_data: text, truncated, item_url: `/datasets/${found.id}/display` };
   });
 
-  app.get('/api/datasets/:id/extra_files', async (request) => extraFiles((await facts(request)).facts));
+  app.get('/api/datasets/:id/extra_files', async (request) => listDatasetExtraFiles((await facts(request)).facts));
 
   app.get('/api/datasets/:id/hash', async (request) => {
     const { facts: found } = await facts(request);
     const files = found.content?.files ?? [];
     return [
       ...files.map(({ path, blob }) => ({ hash_function: 'CID', hash_value: blob, extra_files_path: path || null })),
-      ...hashesOf(found),
+      ...serializeDatasetHashes(found),
     ];
   });
 
   app.put('/api/datasets/:id/hash', async (request) => {
-    requireHistory(request);
+    requireAnyAccount(request);
     const { hash_function: name, extra_files_path: path } = parse(hashRequest, request.body);
     const { view, facts: found } = await facts(request);
     const hashOptions = { algorithm: name ?? 'md5', ...(path ? { path } : {}) };
@@ -210,12 +231,12 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     const holding = await collections.holding(view, found.id);
     // Access to one dataset does not grant access to the other elements of its collections.
     const shown = holding.filter(({ record }) => histories.items.mayReadAround(request.caller, view, record));
-    return new LongList(shown, (collection) => longCollection(collections, view, collection));
+    return new LazyJsonList(shown, (collection) => serializeCollectionLazily(collections, view, collection));
   });
 };
 
 /** Maps a dataset state to the data availability value that visualisations expect. */
-function dataState(state: DatasetFacts['state']): string {
+function dataState(state: DatasetInfo['state']): string {
   if (state === 'ok') return 'data';
   if (state === 'error' || state === 'failed_metadata') return 'error';
   return ['empty', 'discarded'].includes(state) ? 'no data' : 'pending';
@@ -224,7 +245,7 @@ function dataState(state: DatasetFacts['state']): string {
 /** Whether the dataset is an input of an unfinished job. */
 function isInUse(view: AccountView, id: string, jobs: Pick<ApiDeps['jobs'], 'local'>): boolean {
   for (const record of view.openJobs()) {
-    const isDone = TERMINAL.has(stateOf({ record, local: jobs.local(record.id) }));
+    const isDone = TERMINAL_JOB_STATES.has(getApiJobState({ record, local: jobs.local(record.id) }));
     if (!isDone && Object.values(record.inputs).some((list) => list.some((one) => one.id === id))) return true;
   }
   return false;
@@ -234,7 +255,7 @@ export async function updateDataset(
   { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
   account: string,
   id: string,
-  change: z.output<typeof datasetChange>,
+  change: z.output<typeof datasetUpdateSchema>,
 ) {
   const updated = change.purged
     ? await datasets.delete(account, id, { purge: true })
@@ -242,7 +263,7 @@ export async function updateDataset(
   return datasetDetailed(updated, datatypes, account);
 }
 
-function coreChange(change: z.output<typeof datasetChange>): DatasetChange {
+function coreChange(change: z.output<typeof datasetUpdateSchema>): DatasetChange {
   const extension = change.datatype ?? change.file_ext ?? change.extension;
   const genomeBuild = change.genome_build ?? change.dbkey ?? change.metadata_dbkey;
   const info = change.info ?? change.misc_info;

@@ -3,19 +3,19 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { acceptedAs } from '../../formats/datatypes/accepted-as.js';
+import { getAcceptingFormats } from '../../formats/datatypes/accepted-as.js';
 import { compositeFiles } from '../../formats/datatypes/composite.js';
 import type { Datatype, Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { flag, parse } from '../http/validation.js';
+import { booleanParam, parse } from '../http/validation.js';
 
 type Schemas = components['schemas'];
 type Details = Schemas['DatatypeDetails'];
 type Mapping = Schemas['DatatypesMap'];
 
-const listQuery = z.object({ extension_only: flag.default(true), upload_only: flag.default(true) });
-const mappingQuery = z.object({ upload_only: flag.default(true) });
+const listQuery = z.object({ extension_only: booleanParam.default(true), upload_only: booleanParam.default(true) });
+const mappingQuery = z.object({ upload_only: booleanParam.default(true) });
 
 export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'datatypes' | 'toolbox'>): void {
   const { datatypes, toolbox } = deps;
@@ -103,7 +103,7 @@ function mapping(datatypes: Datatypes): Mapping {
     extToClass[datatype.extension] = datatype.className;
     const kinds = classes[datatype.className] ?? {};
     classes[datatype.className] = kinds;
-    for (const format of acceptedAs(datatypes, datatype.extension)) {
+    for (const format of getAcceptingFormats(datatypes, datatype.extension)) {
       const className = datatypes.get(format)?.className;
       if (className !== undefined) kinds[className] = true;
     }

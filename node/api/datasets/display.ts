@@ -10,16 +10,16 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OpenDataset } from '../../data/datasets/datasets.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { answerOf, refusalBody } from '../http/errors.js';
-import { isKnown, mayContinue, parseRange, type Range } from '../http/ranges.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
-import { niceSize } from '../serializers/time.js';
+import { toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
+import { matchesIfNoneMatch, matchesIfRange, parseRange, type Range } from '../http/ranges.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { formatGalaxySize } from '../serializers/time.js';
 
 const displayQuery = z.object({
-  preview: flag.optional(),
+  preview: booleanParam.optional(),
   to_ext: z.string().max(255).optional(),
   filename: z.string().max(4096).optional(),
-  raw: flag.optional(),
+  raw: booleanParam.optional(),
   offset: z.coerce.number().int().nonnegative().optional(),
   ck_size: z.coerce.number().int().positive().optional(),
 });
@@ -44,7 +44,7 @@ const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
 type Uses = 'histories' | 'datasets';
 
-export const displayRoutes: Routes<Uses> = (app, deps) => {
+export const datasetDisplayRoutes: Routes<Uses> = (app, deps) => {
   const paths = [
     '/datasets/:id/display',
     '/api/datasets/:id/display',
@@ -55,7 +55,7 @@ export const displayRoutes: Routes<Uses> = (app, deps) => {
     app.route({
       method: ['GET', 'HEAD'],
       url,
-      handler: (request, reply) => display(deps, request, reply, entityIdParam(request.params)),
+      handler: (request, reply) => sendDatasetContent(deps, request, reply, entityIdParam(request.params)),
     });
   }
   app.route({
@@ -63,7 +63,7 @@ export const displayRoutes: Routes<Uses> = (app, deps) => {
     url: '/api/datasets/:id/extra_files/raw/*',
     handler: (request, reply) => {
       const { '*': file } = request.params as { '*': string };
-      return display(deps, request, reply, entityIdParam(request.params), file);
+      return sendDatasetContent(deps, request, reply, entityIdParam(request.params), file);
     },
   });
   // Serves a dataset's index file. The client's download menu uses one path, and `meta_files` the other.
@@ -73,12 +73,12 @@ export const displayRoutes: Routes<Uses> = (app, deps) => {
   // Legacy route that the client uses to display images and to page through tables.
   app.get('/dataset/display', (request, reply) => {
     const { dataset_id: id } = parse(z.object({ dataset_id: entityId }), request.query);
-    return display(deps, request, reply, id);
+    return sendDatasetContent(deps, request, reply, id);
   });
 };
 
 /** Sends a dataset's content, preview, chunk or range, according to the request. `named` selects an extra file. */
-export async function display(
+export async function sendDatasetContent(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -92,9 +92,9 @@ export async function display(
   if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
   const { staysAt, record } = deps.datasets.get(view, id);
   if (query.preview && staysAt !== undefined) return linkedFileNotice(record.name, staysAt, reply);
-  const signal = closedSignal(reply);
+  const signal = createDisconnectSignal(reply);
   const open = await deps.datasets.open(view, id, { ...(file ? { file } : {}), signal }).catch((error: unknown) => {
-    const { status, body, internal } = answerOf(error);
+    const { status, body, internal } = toGalaxyErrorResponse(error);
     // A preview shows expected errors as text. Internal errors are rethrown so that they are logged.
     if (!query.preview || internal || (isDomainError(error) && error.kind === 'moved')) throw error;
     if (status >= 500) reply.code(status);
@@ -113,19 +113,21 @@ export async function display(
     }
   }
   const inline = !attached && INLINE.test(open.mimetype);
-  reply.header('content-disposition', disposition(open, inline ? 'inline' : 'attachment', query.to_ext));
+  reply.header('content-disposition', getDatasetDisposition(open, inline ? 'inline' : 'attachment', query.to_ext));
   reply.header('accept-ranges', 'bytes');
   const etag = `"${open.file.blob}"`;
   reply.header('etag', etag);
   const { headers } = request;
-  if (isKnown(headers['if-none-match'], etag)) return reply.code(304).send();
+  if (matchesIfNoneMatch(headers['if-none-match'], etag)) return reply.code(304).send();
   const ifRange = headers['if-range'] as string | undefined;
-  const range = mayContinue(ifRange, etag) ? parseRange(headers.range, open.size) : undefined;
+  const range = matchesIfRange(ifRange, etag) ? parseRange(headers.range, open.size) : undefined;
   if (range === 'unsatisfiable') {
     reply.code(416).header('content-range', `bytes */${open.size}`).removeHeader('content-disposition');
     return reply
       .type('application/json')
-      .send(refusalBody(416, `The requested range starts beyond the end of the file, which has ${open.size} bytes.`));
+      .send(
+        toGalaxyErrorBody(416, `The requested range starts beyond the end of the file, which has ${open.size} bytes.`),
+      );
   }
   if (range) reply.header('content-range', `bytes ${range.start}-${range.end - 1}/${open.size}`);
   return send(request, reply, open, type, range ?? { start: 0, end: open.size }, range ? 206 : 200);
@@ -137,9 +139,9 @@ async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, 
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
   const history = (request.params as { history?: string }).history;
   if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
-  const open = await deps.datasets.open(view, id, { file, signal: closedSignal(reply) });
+  const open = await deps.datasets.open(view, id, { file, signal: createDisconnectSignal(reply) });
   setSandboxHeaders(reply);
-  reply.header('content-disposition', disposition(open, 'attachment', undefined));
+  reply.header('content-disposition', getDatasetDisposition(open, 'attachment', undefined));
   return send(request, reply, open, open.mimetype, { start: 0, end: open.size }, 200);
 }
 
@@ -196,7 +198,7 @@ async function untilLineEnd(open: OpenDataset, start: number, end: number, stops
 function binaryNotice(open: OpenDataset, reply: FastifyReply): string {
   reply.type('text/plain; charset=utf-8');
   return (
-    `This dataset contains ${niceSize(open.size)} of ${open.facts.extension} data, which cannot be shown as text.\n` +
+    `This dataset contains ${formatGalaxySize(open.size)} of ${open.facts.extension} data, which cannot be shown as text.\n` +
     'Download it, or use a tool that reads it.\n'
   );
 }
@@ -222,18 +224,22 @@ function contentType(mimetype: string, raw: boolean): string {
 }
 
 /** Builds a Content-Disposition header with Galaxy's download name, such as `Galaxy3-[name].ext`. */
-export function disposition(open: OpenDataset, kind: 'inline' | 'attachment', toExt: string | undefined): string {
+export function getDatasetDisposition(
+  open: OpenDataset,
+  kind: 'inline' | 'attachment',
+  toExt: string | undefined,
+): string {
   const { facts, file } = open;
   const extension = toExt && /^[\w.+-]+$/.test(toExt) && toExt !== 'data' ? toExt : facts.extension;
   const name =
     file.role !== 'extra'
       ? `Galaxy${facts.hid}-[${facts.record.name}].${file.role === 'primary' ? extension : file.path}`
       : (file.path.split('/').at(-1) ?? 'file');
-  return attachment(name, kind);
+  return formatContentDisposition(name, kind);
 }
 
 /** Builds a Content-Disposition header. The ASCII `filename` comes first, because BioBlend reads only that. */
-export function attachment(name: string, kind: 'inline' | 'attachment' = 'attachment'): string {
+export function formatContentDisposition(name: string, kind: 'inline' | 'attachment' = 'attachment'): string {
   const plain = name.replace(/[^\x20-\x7e]|["\\/%;:*?<>|']/g, '_').slice(0, 200);
   // Round-trip through UTF-8, because a lone surrogate would make `encodeURIComponent` throw.
   const whole = Buffer.from(name.replace(/[/\\]/g, '_').slice(0, 200)).toString('utf8');
@@ -246,7 +252,7 @@ function hexEscape(character: string): string {
 }
 
 /** Returns a signal that aborts when the response closes, such as when the client disconnects. */
-export function closedSignal(reply: FastifyReply): AbortSignal {
+export function createDisconnectSignal(reply: FastifyReply): AbortSignal {
   const controller = new AbortController();
   reply.raw.once('close', () => controller.abort(new Error('the caller closed the connection')));
   return controller.signal;

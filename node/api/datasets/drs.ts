@@ -6,16 +6,16 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HASH_NAMES } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { checksumsOf } from '../../data/datasets/checksums.js';
+import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
-import { libraryAround } from '../../data/sharing/access.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { findContainingLibrary } from '../../data/sharing/access.js';
 import { GALAXY_VERSION } from '../../version.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { requestAddress } from '../http/request-address.js';
+import { getRequestBaseUrl } from '../http/request-address.js';
 import { entityId, parse } from '../http/validation.js';
-import { display } from './display.js';
+import { sendDatasetContent } from './display.js';
 
 type DrsObject = components['schemas']['DrsObject'];
 type Uses = 'histories' | 'datasets' | 'datatypes' | 'checksums' | 'options';
@@ -30,7 +30,7 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
   const { options } = deps;
 
   app.get('/ga4gh/drs/v1/service-info', async (request) => {
-    const url = requestAddress(request, options.publicUrl);
+    const url = getRequestBaseUrl(request, options.publicUrl);
     const { hostname } = new URL(url);
     // Use reverse domain name notation, unless the host is an IP address.
     const organization = /^[\d.]+$|:/.test(hostname) ? hostname : hostname.split('.').reverse().join('.');
@@ -60,7 +60,8 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
   app.route({
     method: ['GET', 'HEAD'],
     url: '/api/drs_download/:id',
-    handler: async (request, reply) => display(deps, request, reply, (await resolveObject(deps, request)).facts.id),
+    handler: async (request, reply) =>
+      sendDatasetContent(deps, request, reply, (await resolveObject(deps, request)).facts.id),
   });
 };
 
@@ -71,7 +72,7 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
 async function resolveObject(
   { histories, datasets }: Pick<ApiDeps, 'histories' | 'datasets'>,
   request: FastifyRequest,
-): Promise<{ id: string; view: AccountView; facts: DatasetFacts }> {
+): Promise<{ id: string; view: AccountView; facts: DatasetInfo }> {
   const { id } = request.params as { id: string };
   const [, kind, dataset] = /^(hda|ldda)-(.*)$/.exec(id) ?? [];
   if (kind === undefined) {
@@ -81,7 +82,7 @@ async function resolveObject(
   const view = datasets.held(await histories.holderOf(request.caller, wanted), wanted);
   const facts = datasets.get(view, wanted);
   // The prefix must match the dataset's location: `ldda` for a library, `hda` for a history.
-  if ((libraryAround(view, facts.record.history) !== undefined) !== (kind === 'ldda')) {
+  if ((findContainingLibrary(view, facts.record.history) !== undefined) !== (kind === 'ldda')) {
     throw datasetErrors('not-found', { id });
   }
   return { id, view, facts };
@@ -92,7 +93,7 @@ async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: F
   const { record, purged, size } = facts;
   if (record.access?.length) throw apiErrors('no-such', { what: 'public dataset', id });
   if (purged) throw datasetErrors('purged', { name: record.name });
-  let known = checksumsOf(facts).filter(({ path }) => path === undefined);
+  let known = getKnownChecksums(facts).filter(({ path }) => path === undefined);
   if (known.length === 0) {
     const { state, result } = await deps.checksums.ask(view, facts, { algorithm: 'md5' }, CHECKSUM_WAIT_MS);
     if (state === 'STARTED') {
@@ -104,7 +105,7 @@ async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: F
     }
     known = [{ algorithm: 'md5', value: result }];
   }
-  const url = requestAddress(request, deps.options.publicUrl);
+  const url = getRequestBaseUrl(request, deps.options.publicUrl);
   return {
     id,
     name: record.name,

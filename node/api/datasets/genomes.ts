@@ -6,37 +6,42 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { buildsOf } from '../../data/datasets/genome-builds.js';
-import { BASES_MAX, indexOfFasta, installedFasta, readSequence } from '../../toolbox/data-tables/genome-sequence.js';
-import { knownBuilds } from '../../toolbox/data-tables/known-builds.js';
+import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
+import {
+  findGenomeFasta,
+  readFastaIndex,
+  readSequence,
+  SEQUENCE_READ_BASES_MAX,
+} from '../../toolbox/data-tables/genome-sequence.js';
+import { listKnownGenomeBuilds } from '../../toolbox/data-tables/known-builds.js';
 import type { ToolContext } from '../../toolbox/tool.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { parse, whole } from '../http/validation.js';
-import { closedSignal } from './display.js';
+import { integerParam, parse } from '../http/validation.js';
+import { createDisconnectSignal } from './display.js';
 
 /** Lists genome builds as [label, key] pairs, with the user's custom builds before the node's. */
-export function genomeBuilds(
+export function listGenomeBuildOptions(
   view: AccountView | undefined,
   tables?: ToolContext['tables'],
 ): [label: string, build: string][] {
-  const own = view ? buildsOf(view) : [];
+  const own = view ? listCustomBuilds(view) : [];
   return [
     ['unspecified (?)', '?'],
     ...own.map(({ key, name }): [string, string] => [`${name} (${key}) [Custom]`, key]),
-    ...[...knownBuilds(tables)].map(([build, label]): [string, string] => [label, build]),
+    ...[...listKnownGenomeBuilds(tables)].map(([build, label]): [string, string] => [label, build]),
   ];
 }
 
 const genomeQuery = z.object({
-  num: whole({ min: 1, max: 100_000 }).nullish(),
+  num: integerParam({ min: 1, max: 100_000 }).nullish(),
   chrom: z.string().max(1024).nullish(),
 });
 
 const PLAIN = 'text/plain; charset=utf-8';
 const indexQuery = z.object({ type: z.literal('fasta_indexes').default('fasta_indexes') });
-const position = whole({ min: 0, max: Number.MAX_SAFE_INTEGER });
+const position = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const sequenceQuery = z.object({
   chrom: z.string().min(1).max(1024),
   low: position.default(0),
@@ -47,7 +52,7 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
   const installed = (request: FastifyRequest) => {
     requireAccount(request);
     const { id } = request.params as { id: string };
-    const fasta = installedFasta(tables, id);
+    const fasta = findGenomeFasta(tables, id);
     if (fasta === undefined) throw apiErrors('no-such', { what: 'sequence data for the genome', id });
     return { id, fasta };
   };
@@ -59,30 +64,33 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
   app.get('/api/genomes/:id/indexes', async (request, reply) => {
     const { id, fasta } = installed(request);
     parse(indexQuery, request.query);
-    return reply.type(PLAIN).send(await indexOfFasta(fasta).catch(missing(id)));
+    return reply.type(PLAIN).send(await readFastaIndex(fasta).catch(missing(id)));
   });
 
   app.get('/api/genomes/:id/sequences', async (request, reply) => {
     const { id, fasta } = installed(request);
-    const { chrom, low, high = low + BASES_MAX } = parse(sequenceQuery, request.query);
-    if (high < low || high - low > BASES_MAX) {
-      throw apiErrors('bad-parameter', { parameter: 'high', reason: `must be at most ${BASES_MAX} bases after low` });
+    const { chrom, low, high = low + SEQUENCE_READ_BASES_MAX } = parse(sequenceQuery, request.query);
+    if (high < low || high - low > SEQUENCE_READ_BASES_MAX) {
+      throw apiErrors('bad-parameter', {
+        parameter: 'high',
+        reason: `must be at most ${SEQUENCE_READ_BASES_MAX} bases after low`,
+      });
     }
     const sequence = await readSequence(fasta, chrom, { low, high }).catch(missing(id));
     if (sequence === undefined) throw apiErrors('no-such', { what: `${id} sequence named`, id: chrom });
     return reply.type(PLAIN).send(sequence);
   });
 
-  app.get('/api/genomes', async ({ caller }) => genomeBuilds(caller.view, tables));
+  app.get('/api/genomes', async ({ caller }) => listGenomeBuildOptions(caller.view, tables));
 
   // Returns a page of chromosomes for a genome browser: `num` entries starting at `chrom`.
   app.get('/api/genomes/:id', async ({ caller: { view }, params, query }, reply) => {
     const { id } = params as { id: string };
-    const build = view && buildsOf(view).find(({ key }) => key === id);
+    const build = view && listCustomBuilds(view).find(({ key }) => key === id);
     if (view === undefined || build === undefined)
       throw apiErrors('no-such', { what: 'sequence data for the genome', id });
     const { num, chrom } = parse(genomeQuery, query);
-    const all = await own.chromosomes(view.account, build, closedSignal(reply));
+    const all = await own.chromosomes(view.account, build, createDisconnectSignal(reply));
     const first = chrom
       ? Math.max(
           0,

@@ -1,7 +1,7 @@
 /** Routes that materialise a deferred dataset by fetching its source into a new dataset in a history. */
 import { z } from 'zod';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import { fetchOf } from '../../jobs/submit/deferred.js';
+import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
 import { requireAccount } from '../http/auth.js';
 import type { Caller, Routes } from '../http/context.js';
 import { entityId, entityIdParam, parse } from '../http/validation.js';
@@ -27,7 +27,7 @@ export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 
     const facts = await found(caller, source, id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
-    const item = fetchOf({ ...facts.record, genomeBuild: facts.genomeBuild }, facts.content);
+    const item = toDeferredDownloadItem({ ...facts.record, genomeBuild: facts.genomeBuild }, facts.content);
     if (item === undefined) throw datasetErrors('not-deferred', { name, state: facts.state });
     const tags = [...facts.tags];
     const { job } = await jobs.submitFetch(caller.account, {

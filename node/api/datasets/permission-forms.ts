@@ -5,8 +5,8 @@ import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parse } from '../http/validation.js';
-import { choosableRoles } from '../users/roles.js';
-import { ownOrAny, ownOrInCharge } from '../users/users.js';
+import { listSelectableRoles } from '../users/roles.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from '../users/users.js';
 
 const one = <S extends z.ZodType>(schema: S) => z.union([z.array(schema).max(100), schema.transform((id) => [id])]);
 const permissionsForm = z.object({
@@ -22,34 +22,36 @@ export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { hi
     return {
       title: `Change default dataset permissions for history '${record.name}'`,
       submit_title: 'Save Permissions',
-      inputs: permissionInputs(accounts, caller.view, { access: record.newAccess }),
+      inputs: buildPermissionInputs(accounts, caller.view, { access: record.newAccess }),
     };
   });
   app.put('/history/permissions', async (request) => {
     const caller = requireAccount(request);
     const { id, name } = await histories.changeable(caller, parse(named, request.query).id);
-    await histories.update(caller.account, id, { newAccess: chosenRoles(accounts, caller.view, request.body).access });
+    await histories.update(caller.account, id, {
+      newAccess: parseSelectedRoles(accounts, caller.view, request.body).access,
+    });
     return { message: `Default history '${name}' dataset permissions have been changed.` };
   });
 
   app.get('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.servedViewOf(ownOrAny(request));
-    return { inputs: permissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
+    const view = await accounts.servedViewOf(requireSelfOrAdmin(request));
+    return { inputs: buildPermissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
   });
   app.put('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.servedViewOf(await ownOrInCharge(request, accounts));
-    await accounts.setNewAccess(view.account, chosenRoles(accounts, view, request.body).access);
+    const view = await accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));
+    await accounts.setNewAccess(view.account, parseSelectedRoles(accounts, view, request.body).access);
     return { message: 'Permissions have been saved.' };
   });
 };
 
 /** Builds the "manage" and "access" role selectors of a permissions form. `view` is the editing user's account. */
-export function permissionInputs(
+export function buildPermissionInputs(
   accounts: ApiDeps['accounts'],
   view: AccountView,
   { access, manage }: { access?: readonly string[] | undefined; manage?: readonly string[] | undefined },
 ) {
-  const options = choosableRoles(accounts, view).map(({ id, name }): [string, string] => [name, id]);
+  const options = listSelectableRoles(accounts, view).map(({ id, name }): [string, string] => [name, id]);
   const input = (name: string, label: string, help: string, value: readonly string[]) => ({
     type: 'select' as const,
     multiple: true,
@@ -80,9 +82,9 @@ export function permissionInputs(
  * Parses the roles selected in a permissions form.
  * @throws `api/bad-parameter` for a role that the form did not offer
  */
-export function chosenRoles(accounts: ApiDeps['accounts'], view: AccountView, form: unknown) {
+export function parseSelectedRoles(accounts: ApiDeps['accounts'], view: AccountView, form: unknown) {
   const { DATASET_ACCESS: access, DATASET_MANAGE_PERMISSIONS: manage } = parse(permissionsForm, form);
-  const known = new Set(choosableRoles(accounts, view).map(({ id }) => id));
+  const known = new Set(listSelectableRoles(accounts, view).map(({ id }) => id));
   for (const role of [...(access ?? []), ...(manage ?? [])]) {
     if (known.has(role)) continue;
     throw apiErrors('bad-parameter', {

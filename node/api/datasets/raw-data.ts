@@ -3,12 +3,12 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { PROVIDERS, rowShaper } from '../../data/datasets/data-providers.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { createRowConverter, DATA_PROVIDERS } from '../../data/datasets/data-providers.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
 import { type RowReader, rowErrors } from '../../data/datasets/row-reader.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { flag, parse } from '../http/validation.js';
+import { booleanParam, parse } from '../http/validation.js';
 
 const COLUMNS_MAX = 10_000;
 const list = z
@@ -22,7 +22,7 @@ const texts = list.pipe(z.array(z.string().max(1000)).max(COLUMNS_MAX));
 const count = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 
 const rawQuery = z.object({
-  provider: z.enum(PROVIDERS).default('dataset-column'),
+  provider: z.enum(DATA_PROVIDERS).default('dataset-column'),
   offset: count.default(0),
   limit: count.optional(),
   // The misspelling `indeces` matches Galaxy's API.
@@ -31,19 +31,19 @@ const rawQuery = z.object({
   column_types: texts.optional(),
   column_names: texts.optional(),
   deliminator: z.string().min(1).max(1).optional(),
-  parse_columns: flag.default(true),
+  parse_columns: booleanParam.default(true),
   comment_char: z.string().max(10).default('#'),
-  provide_blank: flag.default(false),
+  provide_blank: booleanParam.default(false),
 });
 
 /** Query parameters of Galaxy's data providers that are not supported; see data-providers.ts. */
 const UNSUPPORTED_PARAMETERS = ['filters', 'regex_list'] as const;
 
-export async function rawData(
+export async function readRawDatasetRows(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   rows: RowReader,
   view: AccountView,
-  facts: DatasetFacts,
+  facts: DatasetInfo,
   request: FastifyRequest,
 ): Promise<{ data: JsonValue[] }> {
   for (const parameter of UNSUPPORTED_PARAMETERS) {
@@ -56,7 +56,7 @@ export async function rawData(
   if (!/^(text\/|application\/(json|xml))/.test(open.mimetype)) {
     throw rowErrors('no-text', { name, extension: facts.extension });
   }
-  const shape = rowShaper(query.provider, facts.metadata, {
+  const shape = createRowConverter(query.provider, facts.metadata, {
     indices: query.indeces,
     count: query.column_count,
     types: query.column_types,

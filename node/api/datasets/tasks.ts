@@ -1,9 +1,9 @@
 /** Routes for polling the state and result of asynchronous tasks: /api/tasks. */
 import type { FastifyRequest } from 'fastify';
-import { failureOf } from '../../data/datasets/facts.js';
-import { requireHistory } from '../http/auth.js';
+import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { sendText } from '../http/text.js';
+import { sendJsonString } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
 
 interface Task {
@@ -15,7 +15,7 @@ interface Task {
 export const taskRoutes: Routes<'histories' | 'checksums'> = (app, { histories, checksums }) => {
   /** Looks up the task in the request path. As in Galaxy, an unknown id is reported as pending. */
   const taskOf = async (request: FastifyRequest): Promise<Task> => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const id = entityIdParam(request.params);
     const checksum = checksums.task(id);
     if (checksum) {
@@ -24,10 +24,10 @@ export const taskRoutes: Routes<'histories' | 'checksums'> = (app, { histories, 
     }
     const job = view.get('job', id);
     if (job?.outcome === undefined) return { state: 'PENDING', result: '' };
-    return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: failureOf(job) };
+    return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };
   };
 
-  app.get('/api/tasks/:id/state', async (request, reply) => sendText(reply, (await taskOf(request)).state));
+  app.get('/api/tasks/:id/state', async (request, reply) => sendJsonString(reply, (await taskOf(request)).state));
 
   app.get('/api/tasks/:id/result', async (request) => {
     const { state, result } = await taskOf(request);

@@ -6,11 +6,11 @@ import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isLoopbackHost, isPublicAddress, parseAddress } from '../../../protocol/runtime/addresses.js';
 import { UPLOAD_PATH } from '../../data/uploads/uploads.js';
-import { isDirect } from '../http/administration.js';
-import { isSecure, LINKS_COOKIE } from '../http/auth.js';
+import { isDirectRequest } from '../http/administration.js';
+import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/auth.js';
 import type { ApiContext } from '../http/route-file.js';
-import type { Exchange } from './forwarding.js';
-import { hasKeyInUrl, isUnderNetworkName } from './requests.js';
+import type { ProxyRequestContext } from './forwarding.js';
+import { hasKeyInUrl, isAddressedToNetwork } from './requests.js';
 
 /** Request header that enables (`1`) or disables (`0`) transfers that bypass the proxy. */
 const DIRECT_HEADER = 'x-galaxy-direct';
@@ -22,16 +22,17 @@ const INTERNAL_NAMES = /^[^.]+$|\.(internal|local|localdomain|lan|home\.arpa)$/;
 type Deps = Pick<ApiContext, 'options'> & Partial<Pick<ApiContext, 'server'>>;
 
 /** Returns this node's URL if a transfer should bypass the proxy. `bytes` is undefined if the size is unknown. */
-export function directUrlFor(request: FastifyRequest, { options, server }: Deps, bytes: number | undefined) {
+export function getDirectTransferUrl(request: FastifyRequest, { options, server }: Deps, bytes: number | undefined) {
   const url = server?.detour?.()?.routes?.directUrl;
   const bytesMin = options['network.directBytesMin'];
   if (server === undefined || url === undefined || bytesMin === null) return undefined;
   // An upload created at the network's host name counts as proxied, because later chunks may reach other machines.
-  const isProxied = !isDirect(request) || (request.method === 'POST' && isUnderNetworkName(request, { server }));
+  const isProxied =
+    !isDirectRequest(request) || (request.method === 'POST' && isAddressedToNetwork(request, { server }));
   if (!isProxied || (bytes ?? bytesMin) < bytesMin || !canFollow(request)) return undefined;
   const { protocol, hostname } = new URL(url);
-  if (protocol !== 'https:' && isSecure(request, options.publicUrl)) return undefined;
-  const client = isDirect(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
+  if (protocol !== 'https:' && isHttpsRequest(request, options.publicUrl)) return undefined;
+  const client = isDirectRequest(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
   return mayReach(client, hostname) ? url : undefined;
 }
 
@@ -39,11 +40,14 @@ export function directUrlFor(request: FastifyRequest, { options, server }: Deps,
  * Redirects an upload chunk to the network's address if the account has moved and this node may not proxy for it. A
  * direct upload's URL still points at the former home. Returns whether a response was sent.
  */
-export function redirectChunk({ context, detour: { routes }, request, reply }: Exchange, account: string): boolean {
+export function redirectUploadChunk(
+  { context, detour: { routes }, request, reply }: ProxyRequestContext,
+  account: string,
+): boolean {
   const url = context.server.networkUrl?.();
   const isChunk = request.routeOptions.url === `${UPLOAD_PATH}/:upload` && request.url.startsWith('/');
-  if (url === undefined || !isChunk || !canFollow(request) || isUnderNetworkName(request, context)) return false;
-  if (!url.startsWith('https:') && isSecure(request, context.options.publicUrl)) return false;
+  if (url === undefined || !isChunk || !canFollow(request) || isAddressedToNetwork(request, context)) return false;
+  if (!url.startsWith('https:') && isHttpsRequest(request, context.options.publicUrl)) return false;
   if (!routes?.mayUseNetworkName(account)) return false;
   routes.lastProxiedAt = context.clock.monotonic();
   reply.header('cache-control', 'no-store').redirect(url + request.url, 307);
@@ -55,7 +59,7 @@ export function installDirectDownloads(app: FastifyInstance, context: ApiContext
     const isDownload = request.method === 'GET' && reply.statusCode < 300 && reply.hasHeader('content-disposition');
     if (!isDownload || !(payload instanceof Readable) || !request.url.startsWith('/')) return done();
     const length = reply.getHeader('content-length');
-    const url = directUrlFor(request, context, length === undefined ? undefined : Number(length));
+    const url = getDirectTransferUrl(request, context, length === undefined ? undefined : Number(length));
     if (url === undefined) return done();
     payload.destroy();
     for (const name of ['content-length', 'content-range', 'content-disposition', 'etag']) reply.removeHeader(name);
@@ -77,7 +81,7 @@ function mayReach(client: string, hostname: string): boolean {
 function canFollow(request: FastifyRequest): boolean {
   const { caller, cookies, headers } = request;
   // A client does not send its cookies to another host.
-  if (caller?.via === 'session' || caller?.via === 'visitor' || cookies[LINKS_COOKIE] || hasKeyInUrl(request))
+  if (caller?.via === 'session' || caller?.via === 'visitor' || cookies[SHARING_LINKS_COOKIE] || hasKeyInUrl(request))
     return false;
   const stated = headers[DIRECT_HEADER];
   if (stated !== undefined) return stated === '1';

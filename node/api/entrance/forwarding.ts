@@ -1,50 +1,50 @@
 /** Forwards HTTP requests to other peers through the tunnel, retrying only when no effect can be duplicated. */
 import type { Writable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Whom } from '../../../protocol/calls/detour.js';
+import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { entranceErrors } from '../../../protocol/placement/proxies.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { isSafe, type ProxyOutcome, proxy } from '../../../protocol/wire/http-proxy.js';
-import { KEPT_BYTES, type SentBody } from '../../../protocol/wire/sent-body.js';
-import type { DetourLine } from '../../network/failover/detours.js';
-import { detourErrors } from '../../network/failover/errors.js';
-import type { ProxyRoute, RouteQuery } from '../../network/failover/proxy-routes.js';
-import { homeErrors } from '../../network/homes/home-errors.js';
-import { ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
-import { isDirect } from '../http/administration.js';
-import { hasEffects, isSecure } from '../http/auth.js';
-import { isPageLoad, localTarget, noteHome } from '../http/moved.js';
+import { isSafeToRetryRequest, type ProxyOutcome, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
+import { DEFAULT_REPLAY_BUFFER_LIMITS, type ReplayableRequestBody } from '../../../protocol/wire/replayable-body.js';
+import { fallbackRoutingErrors } from '../../network/failover/errors.js';
+import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
+import type { ProxyRoute, ProxyRouteQuery } from '../../network/failover/proxy-routes.js';
+import { accountHomeErrors } from '../../network/homes/home-errors.js';
+import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
+import { isDirectRequest } from '../http/administration.js';
+import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
+import { isPageLoad, recordHomeNodeUrl, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiContext } from '../http/route-file.js';
-import { hasKeyInUrl, hostOf } from './requests.js';
-import { isToolRequest } from './tool-origin.js';
+import { getRequestHost, hasKeyInUrl } from './requests.js';
+import { isInteractiveToolRequest } from './tool-origin.js';
 
-export type Body = Pick<SentBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
+export type ForwardableBody = Pick<ReplayableRequestBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
 
-export interface Exchange {
+export interface ProxyRequestContext {
   context: ApiContext;
-  detour: DetourLine;
+  detour: RequestProxyServices;
   request: FastifyRequest;
   reply: FastifyReply;
-  body: Body;
+  body: ForwardableBody;
 }
 
 const RETRY_DELAY_MS = 250;
 
 /** Placeholder for a request body that was read without being buffered, and so cannot be forwarded. */
-export const CONSUMED_BODY: Body = { isWhole: false, sendTo: () => {}, stop: () => {}, release: () => {} };
+export const CONSUMED_BODY: ForwardableBody = { isWhole: false, sendTo: () => {}, stop: () => {}, release: () => {} };
 
 /** Forwards a request to the account's home node. Returns true if a response was sent, false to handle it locally. */
-export async function sendToHome(
-  exchange: Exchange,
-  user: Whom,
+export async function forwardToHomeNode(
+  exchange: ProxyRequestContext,
+  user: AccountIdOrLogin,
   isAlwaysProxied: boolean,
   { prefersRelay = false } = {},
 ): Promise<boolean> {
   const { context, detour, request, body } = exchange;
   const { clock } = context;
   const guide = detour.routes ?? detour.guide;
-  const end = clock.monotonic() + ARRIVAL_WAIT_MS;
+  const end = clock.monotonic() + ACCOUNT_ARRIVAL_WAIT_MS;
   // A large body can be sent only once, so it must not go to a former home.
   if (mayBeLarge(request)) detour.routes?.refresh(user);
   for (let attempt = 0; ; attempt++) {
@@ -56,18 +56,19 @@ export async function sendToHome(
     });
     if (route.to === 'here') {
       if (attempt > 0 && request.raw.readableDidRead && request.body === undefined) return relayBack(exchange, user);
-      if (route.homeUrl !== undefined) noteHome(request, route.homeUrl);
+      if (route.homeUrl !== undefined) recordHomeNodeUrl(request, route.homeUrl);
       return false;
     }
-    if (!isDirect(request)) {
+    if (!isDirectRequest(request)) {
       // Never forward a request that came through the tunnel, to prevent loops. Both nodes look the home up again.
       guide.forget(user);
-      throw homeErrors('moved');
+      throw accountHomeErrors('moved');
     }
     if (route.to === 'forbidden') return redirectOrThrow(exchange, route.homeUrl, route.error);
-    if (isToolRequest(request)) return redirectOrThrow(exchange, route.homeUrl, entranceErrors('interactive-tool'));
+    if (isInteractiveToolRequest(request))
+      return redirectOrThrow(exchange, route.homeUrl, entranceErrors('interactive-tool'));
     if (!body.isWhole) throw entranceErrors('moving');
-    if ((await sendTo(exchange, route.peer)) === 'answered') return true;
+    if ((await proxyToPeer(exchange, route.peer)) === 'answered') return true;
     guide.forget(user);
     if (!body.isWhole || clock.monotonic() >= end) throw entranceErrors('moving');
     prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.mayRelay(user) ?? false);
@@ -79,9 +80,9 @@ export async function sendToHome(
  * Resends a request through the gateway when the account moved to this node after the body stream was consumed. Only a
  * new request can be parsed.
  */
-async function relayBack(exchange: Exchange, user: Whom): Promise<true> {
+async function relayBack(exchange: ProxyRequestContext, user: AccountIdOrLogin): Promise<true> {
   const { routes } = exchange.detour;
-  if (routes?.mayRelay(user) && (await sendTo(exchange, routes.coordinator)) === 'answered') return true;
+  if (routes?.mayRelay(user) && (await proxyToPeer(exchange, routes.coordinator)) === 'answered') return true;
   throw entranceErrors('moving');
 }
 
@@ -89,28 +90,28 @@ async function relayBack(exchange: Exchange, user: Whom): Promise<true> {
  * Proxies the request to a peer once. Any result but `answered` means that a retry is safe.
  * @throws `detour/broken`, `tunnel/busy`
  */
-export async function sendTo(exchange: Exchange, peerId: string): Promise<ProxyOutcome['kind']> {
+export async function proxyToPeer(exchange: ProxyRequestContext, peerId: string): Promise<ProxyOutcome['kind']> {
   const { context, detour, request, reply, body } = exchange;
   const isRelay = peerId === detour.routes?.coordinator;
   const target = { peerId, name: isRelay ? 'coordinator' : detour.nameOf(peerId) };
-  const proto = isSecure(request, context.options.publicUrl) ? 'https' : 'http';
-  const forwarded = { client: request.clientAddress, proto, host: hostOf(request) };
+  const proto = isHttpsRequest(request, context.options.publicUrl) ? 'https' : 'http';
+  const forwarded = { client: request.clientAddress, proto, host: getRequestHost(request) };
   // The gateway has already waited for a moving account, so its response is final.
   const options = { holdMoved: !isRelay, isRelay, body };
-  const outcome = await proxy(detour.tunnel, request.raw, reply.raw, target, forwarded, options);
+  const outcome = await proxyRequestToNode(detour.tunnel, request.raw, reply.raw, target, forwarded, options);
   if (outcome.kind === 'answered' || reply.raw.destroyed) {
     reply.hijack();
     return 'answered';
   }
   if (outcome.kind === 'unreached' && isDomainError(outcome.error, 'tunnel/busy')) throw outcome.error;
-  if (outcome.kind === 'broken' && (!isSafe(request) || hasEffects(request))) {
-    throw detourErrors('broken', { node: isRelay ? 'the coordinator' : target.name });
+  if (outcome.kind === 'broken' && (!isSafeToRetryRequest(request) || isStateChangingRequest(request))) {
+    throw fallbackRoutingErrors('broken', { node: isRelay ? 'the coordinator' : target.name });
   }
   return outcome.kind;
 }
 
 /** Wraps an already read body for forwarding, and updates the request's length headers to match. */
-export function bodyFromText({ raw: { headers } }: FastifyRequest, text: string): Body {
+export function createForwardableBody({ raw: { headers } }: FastifyRequest, text: string): ForwardableBody {
   const bytes = Buffer.from(text);
   delete headers['transfer-encoding'];
   headers['content-length'] = String(bytes.length);
@@ -118,19 +119,22 @@ export function bodyFromText({ raw: { headers } }: FastifyRequest, text: string)
 }
 
 /** Chooses the node to serve a request. Falls back to `guide` if an embedding program supplies no `routes`. */
-async function chooseRoute({ routes, guide }: DetourLine, query: RouteQuery): Promise<ProxyRoute> {
+async function chooseRoute({ routes, guide }: RequestProxyServices, query: ProxyRouteQuery): Promise<ProxyRoute> {
   if (routes !== undefined) return routes.choose(query);
   const peer = await guide.wayTo(query.whom, query.client);
   return peer === undefined ? { to: 'here' } : { to: 'peer', peer };
 }
 
 function mayBeLarge({ headers }: FastifyRequest): boolean {
-  return headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > KEPT_BYTES.eachMax;
+  return (
+    headers['transfer-encoding'] !== undefined ||
+    Number(headers['content-length']) > DEFAULT_REPLAY_BUFFER_LIMITS.eachMax
+  );
 }
 
 /** Redirects a browser to the home node. A script gets the error, or it would keep sending its key to this node. */
-function redirectOrThrow({ request, reply }: Exchange, homeUrl: string | undefined, error: Error): true {
+function redirectOrThrow({ request, reply }: ProxyRequestContext, homeUrl: string | undefined, error: Error): true {
   if (homeUrl === undefined || !isPageLoad(request) || hasKeyInUrl(request)) throw error;
-  reply.header('cache-control', 'no-store').redirect(homeUrl + localTarget(request.url), 307);
+  reply.header('cache-control', 'no-store').redirect(homeUrl + toSafeRedirectPath(request.url), 307);
   return true;
 }

@@ -6,10 +6,10 @@
 import type { FastifyRequest } from 'fastify';
 import { MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
 import { entranceErrors } from '../../../protocol/placement/proxies.js';
-import { isSafe } from '../../../protocol/wire/http-proxy.js';
-import { isPageLoad, localTarget } from '../http/moved.js';
-import { type Exchange, sendTo } from './forwarding.js';
-import { isScript, whose } from './requests.js';
+import { isSafeToRetryRequest } from '../../../protocol/wire/http-proxy.js';
+import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
+import { type ProxyRequestContext, proxyToPeer } from './forwarding.js';
+import { getRequestUserRef, hasApiCredentials } from './requests.js';
 
 const COORDINATOR_PATHS = /^\/(network|api\/network|operator|peers)([/?]|$)/;
 /** Paths of sign-in steps that must reach one particular node, so the coordinator routes them. */
@@ -20,15 +20,15 @@ const NETWORK_COOKIE = 'galaxy_network';
  * Handles a request addressed to the network's host name. Returns whether a response was sent.
  * @throws `entrance/not-approved`, `entrance/no-coordinator`
  */
-export async function serveNetworkName(exchange: Exchange): Promise<boolean> {
+export async function handleNetworkHostRequest(exchange: ProxyRequestContext): Promise<boolean> {
   const { context, detour, request, reply } = exchange;
   const { routes } = detour;
   // Never relay monitoring requests, because a load balancer checks each machine individually.
   if (routes === undefined || MONITOR_PATHS.includes(request.routeOptions.url ?? '')) return false;
   if (routes.isEntrance && routes.canRelay && needsCoordinator(exchange)) {
-    let outcome = await sendTo(exchange, routes.coordinator);
+    let outcome = await proxyToPeer(exchange, routes.coordinator);
     // The first attempt may have met a stream that was just being closed.
-    if (outcome === 'broken' && exchange.body.isWhole) outcome = await sendTo(exchange, routes.coordinator);
+    if (outcome === 'broken' && exchange.body.isWhole) outcome = await proxyToPeer(exchange, routes.coordinator);
     if (outcome === 'answered') return true;
     if (request.raw.readableDidRead) throw entranceErrors('no-coordinator');
   }
@@ -41,16 +41,16 @@ export async function serveNetworkName(exchange: Exchange): Promise<boolean> {
   if (path === '/network/signed-out') reply.clearCookie(NETWORK_COOKIE, { path: '/' });
   else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw entranceErrors('no-coordinator');
   const { to } = request.query as Record<string, unknown>;
-  reply.header('cache-control', 'no-store').redirect(localTarget(typeof to === 'string' ? to : undefined), 303);
+  reply.header('cache-control', 'no-store').redirect(toSafeRedirectPath(typeof to === 'string' ? to : undefined), 303);
   return true;
 }
 
-function needsCoordinator({ request, context }: Exchange): boolean {
+function needsCoordinator({ request, context }: ProxyRequestContext): boolean {
   if (COORDINATOR_PATHS.test(request.url)) return true;
-  if (isScript(request)) return false;
+  if (hasApiCredentials(request)) return false;
   if (isPageLoad(request)) return true;
-  if (!request.routeOptions.config?.public && whose(request, context) !== undefined) return false;
-  return !isSafe(request) || SIGN_IN_PATHS.test(request.url) || hasNetworkCookie(request);
+  if (!request.routeOptions.config?.public && getRequestUserRef(request, context) !== undefined) return false;
+  return !isSafeToRetryRequest(request) || SIGN_IN_PATHS.test(request.url) || hasNetworkCookie(request);
 }
 
 function hasNetworkCookie({ cookies }: FastifyRequest): boolean {

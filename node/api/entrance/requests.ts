@@ -1,23 +1,26 @@
 /** Extracts the information needed to route a request. These functions do not authenticate the caller. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Whom } from '../../../protocol/calls/detour.js';
+import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
-import { isMasterKey, keyOf, SESSION_COOKIE } from '../http/auth.js';
+import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
 import type { ApiContext } from '../http/route-file.js';
-import { basicAuth } from '../users/user-keys.js';
+import { parseBasicAuth } from '../users/user-keys.js';
 
 const BASIC_AUTH_PATH = '/api/authenticate/baseauth';
 const named = z.object({ login: z.string().min(1).max(2048) });
 
-export function loginIn(fields: unknown): Whom | undefined {
+export function parseLoginField(fields: unknown): AccountIdOrLogin | undefined {
   return named.safeParse(fields).data;
 }
 
 /** The account that the request names by its key, its HTTP Basic login or its session. */
-export function whose(request: FastifyRequest, { accounts, options }: ApiContext): Whom | undefined {
-  if (request.routeOptions.url === BASIC_AUTH_PATH) return loginIn(basicAuth(request));
-  const key = keyOf(request);
+export function getRequestUserRef(
+  request: FastifyRequest,
+  { accounts, options }: ApiContext,
+): AccountIdOrLogin | undefined {
+  if (request.routeOptions.url === BASIC_AUTH_PATH) return parseLoginField(parseBasicAuth(request));
+  const key = getRequestApiKey(request);
   const token = request.cookies[SESSION_COOKIE];
   if (key !== undefined) {
     const account = isMasterKey(key, options) ? undefined : accountOfApiKey(key);
@@ -27,8 +30,8 @@ export function whose(request: FastifyRequest, { accounts, options }: ApiContext
   return session === undefined || session.visitor ? undefined : { account: session.account };
 }
 
-export function isScript(request: FastifyRequest): boolean {
-  return request.routeOptions.url === BASIC_AUTH_PATH || keyOf(request) !== undefined;
+export function hasApiCredentials(request: FastifyRequest): boolean {
+  return request.routeOptions.url === BASIC_AUTH_PATH || getRequestApiKey(request) !== undefined;
 }
 
 /** Whether the URL contains an API key. Such URLs are never redirected, to keep the key out of more logs. */
@@ -37,24 +40,24 @@ export function hasKeyInUrl(request: FastifyRequest): boolean {
 }
 
 /** The host name and port that the client has used. */
-export function hostOf({ headers }: FastifyRequest): string {
+export function getRequestHost({ headers }: FastifyRequest): string {
   return String(headers['x-forwarded-host'] ?? headers.host ?? '');
 }
 
 export function isAddressedTo(request: FastifyRequest, url: string | null | undefined): boolean {
-  const host = hostOf(request).toLowerCase();
+  const host = getRequestHost(request).toLowerCase();
   return Boolean(url) && URL.parse(url ?? '')?.host === host.replace(/:(80|443)$/, '');
 }
 
 /** Whether the request is addressed to the network's shared host name rather than to this node's own. */
-export function isUnderNetworkName(request: FastifyRequest, { server }: Pick<ApiContext, 'server'>): boolean {
+export function isAddressedToNetwork(request: FastifyRequest, { server }: Pick<ApiContext, 'server'>): boolean {
   return isAddressedTo(request, server.networkUrl?.());
 }
 
 /** Whether the network's address is unreachable for this browser. False if the request arrived at that address. */
-export async function isNetworkNameDead(
+export async function isNetworkAddressDown(
   request: FastifyRequest,
   context: Pick<ApiContext, 'server'>,
 ): Promise<boolean> {
-  return !isUnderNetworkName(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
+  return !isAddressedToNetwork(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
 }

@@ -1,29 +1,29 @@
 /** Keeps the pages of interactive tools out of every origin under which other nodes' users are served. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { entranceErrors } from '../../../protocol/placement/proxies.js';
-import { tunnelPeerOf } from '../../../protocol/wire/http-proxy.js';
-import { PATH_ROOT } from '../../jobs/interactive/addresses.js';
-import { isNobody } from '../http/auth.js';
-import { isPageLoad, localTarget } from '../http/moved.js';
+import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
+import { INTERACTIVE_TOOL_PATH_ROOT } from '../../jobs/interactive/addresses.js';
+import { isAnonymousCaller } from '../http/auth.js';
+import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiContext } from '../http/route-file.js';
-import { hasKeyInUrl, isAddressedTo, isUnderNetworkName } from './requests.js';
+import { hasKeyInUrl, isAddressedTo, isAddressedToNetwork } from './requests.js';
 
-export function isToolRequest(request: FastifyRequest): boolean {
-  return request.routeOptions.url === `${PATH_ROOT}*`;
+export function isInteractiveToolRequest(request: FastifyRequest): boolean {
+  return request.routeOptions.url === `${INTERACTIVE_TOOL_PATH_ROOT}*`;
 }
 
 /** Redirects or rejects interactive tool requests that arrive on a shared origin. Install after authentication. */
-export function installToolOrigin(app: FastifyInstance, context: ApiContext): void {
+export function installToolOriginGuard(app: FastifyInstance, context: ApiContext): void {
   const { options, server } = context;
   app.addHook('onRequest', (request, reply, done) => {
-    if (!isToolRequest(request)) return done();
+    if (!isInteractiveToolRequest(request)) return done();
     const toolsUrl = options['interactive.publicUrl'];
-    const target = localTarget(request.url);
+    const target = toSafeRedirectPath(request.url);
     const mayRedirect = isPageLoad(request) && !hasKeyInUrl(request);
     const redirect = (url: string) => void reply.header('cache-control', 'no-store').redirect(url, 307);
-    if (isUnderToolsName(request, context)) {
+    if (isInteractiveToolHost(request, context)) {
       // The tools' host name has separate cookies, so the user may need to sign in again.
-      if (!mayRedirect || !isNobody(request.caller)) return done();
+      if (!mayRedirect || !isAnonymousCaller(request.caller)) return done();
       return redirect(`/login/start?redirect=${encodeURIComponent(target)}`);
     }
     if (!isSharedOrigin(request, context)) return done();
@@ -34,11 +34,11 @@ export function installToolOrigin(app: FastifyInstance, context: ApiContext): vo
 }
 
 /** Whether the request uses the dedicated host name for interactive tools, on which nothing is proxied. */
-export function isUnderToolsName(request: FastifyRequest, context: ApiContext): boolean {
+export function isInteractiveToolHost(request: FastifyRequest, context: ApiContext): boolean {
   const { options } = context;
-  if (tunnelPeerOf(request.raw) !== undefined || !isAddressedTo(request, options['interactive.publicUrl']))
+  if (getTunnelPeer(request.raw) !== undefined || !isAddressedTo(request, options['interactive.publicUrl']))
     return false;
-  return !isAddressedTo(request, options.publicUrl) && !isUnderNetworkName(request, context);
+  return !isAddressedTo(request, options.publicUrl) && !isAddressedToNetwork(request, context);
 }
 
 /**
@@ -48,7 +48,7 @@ export function isUnderToolsName(request: FastifyRequest, context: ApiContext): 
 function isSharedOrigin(request: FastifyRequest, context: ApiContext): boolean {
   const routes = context.server.detour?.()?.routes;
   if (routes === undefined) return false;
-  const peer = tunnelPeerOf(request.raw);
-  if (peer === undefined) return routes.isEntrance || isUnderNetworkName(request, context);
+  const peer = getTunnelPeer(request.raw);
+  if (peer === undefined) return routes.isEntrance || isAddressedToNetwork(request, context);
   return peer !== routes.coordinator || routes.hasEntrances;
 }

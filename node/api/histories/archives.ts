@@ -3,36 +3,40 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { type ArchivedDataset, collectionPaths, historyPaths } from '../../data/datasets/archive-paths.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import {
+  type ArchivedDataset,
+  getCollectionArchivePaths,
+  iterateHistoryArchivePaths,
+} from '../../data/datasets/archive-paths.js';
 import type { ContentsQuery } from '../../data/datasets/contents.js';
-import { coalesce } from '../../formats/archives/coalesce.js';
-import { type ZipMember, zipOf } from '../../formats/archives/zip-writer.js';
-import { readableCollection } from '../datasets/collections.js';
-import { attachment, closedSignal } from '../datasets/display.js';
+import { coalesceChunks } from '../../formats/archives/coalesce.js';
+import { streamZipArchive, type ZipMember } from '../../formats/archives/zip-writer.js';
+import { getReadableCollection } from '../datasets/collections.js';
+import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { filters, paging } from '../http/queries.js';
-import { entityIdParam, flag, parse } from '../http/validation.js';
+import { filterParams, pagingParams } from '../http/queries.js';
+import { booleanParam, entityIdParam, parse } from '../http/validation.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
 
 const archiveQuery = z.object({
-  ...filters,
-  ...paging,
+  ...filterParams,
+  ...pagingParams,
   filename: z.string().max(255).optional(),
   format: z.enum(['zip', 'tgz']).optional(),
-  dry_run: flag.optional(),
+  dry_run: booleanParam.optional(),
 });
 
 export const archiveRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets } = deps;
 
   const download = async (request: FastifyRequest, reply: FastifyReply, view: AccountView, history?: string) =>
-    sendCollection(deps, request, reply, view, entityIdParam(request.params), history);
+    sendCollectionZip(deps, request, reply, view, entityIdParam(request.params), history);
 
   app.get('/api/dataset_collections/:id/download', async (request, reply) =>
-    download(request, reply, (await readableCollection(deps, request)).view),
+    download(request, reply, (await getReadableCollection(deps, request)).view),
   );
   for (const path of ['dataset_collections', 'contents/dataset_collections']) {
     app.get(`/api/histories/:history/${path}/:id/download`, async (request, reply) => {
@@ -50,8 +54,8 @@ export const archiveRoutes: Routes<Uses> = (app, deps) => {
       const { items } = await datasets.longPage(view, record.id, toContentsQuery(query));
       const name = query.filename || record.name;
       const files: ArchivedDataset[] = [];
-      const paths = historyPaths(view, items, (id) => datasets.get(view, id), name);
-      await new Slices('listing an archive').each(paths, (some) => {
+      const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name);
+      await new EventLoopYielder('listing an archive').each(paths, (some) => {
         for (const file of filterReadable(deps, request, view, some)) files.push(file);
       });
       return (query.dry_run ?? true) ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
@@ -63,7 +67,7 @@ export const archiveRoutes: Routes<Uses> = (app, deps) => {
  * Sends the readable datasets of a collection as a zip archive.
  * @throws the errors of `Collections.get`
  */
-export function sendCollection(
+export function sendCollectionZip(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -72,7 +76,7 @@ export function sendCollection(
   history?: string,
 ): unknown {
   const item = deps.collections.get(view, id, history);
-  const files = collectionPaths(view, item, (dataset) => deps.datasets.get(view, dataset));
+  const files = getCollectionArchivePaths(view, item, (dataset) => deps.datasets.get(view, dataset));
   return sendZip(deps, reply, view, filterReadable(deps, request, view, files), `${item.hid} ${item.record.name}`);
 }
 
@@ -113,7 +117,7 @@ export function sendZip(
   files: readonly (ArchivedDataset & { view?: AccountView })[],
   name: string,
 ): unknown {
-  const signal = closedSignal(reply);
+  const signal = createDisconnectSignal(reply);
   const reach = datasets.fetchAhead(
     files.map((file) => ({ view: file.view ?? view, dataset: file.id })),
     signal,
@@ -128,7 +132,9 @@ export function sendZip(
       },
     }),
   );
-  reply.type('application/zip').header('content-disposition', attachment(`${name}.zip`));
+  reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
-  return reply.send(Readable.from(coalesce(zipOf(members)), { objectMode: false, highWaterMark: 256 * 1024 }));
+  return reply.send(
+    Readable.from(coalesceChunks(streamZipArchive(members)), { objectMode: false, highWaterMark: 256 * 1024 }),
+  );
 }

@@ -3,38 +3,50 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { historyMemberSteps } from '../../data/model-store/export.js';
-import { exportName, type Wanted } from '../../data/model-store/exports.js';
-import { closedSignal } from '../datasets/display.js';
-import { requireAccount, requireHistory } from '../http/auth.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
+import { type ExportRequest, encodeExportId } from '../../data/model-store/exports.js';
+import { createDisconnectSignal } from '../datasets/display.js';
+import { requireAccount, requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { shape } from '../http/queries.js';
-import { shareOf } from '../http/request-share.js';
-import { entityIdParam, parse, whole } from '../http/validation.js';
-import { answerItem } from './contents.js';
-import { type ImportUses, storeBody, storeNamed } from './history-import.js';
-import { archiveAsked, prepared, refuseWriting, reserveExport, sendArchive } from './store-download.js';
+import { fieldSelectionParams } from '../http/queries.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { entityIdParam, integerParam, parse } from '../http/validation.js';
+import { serializeHistoryItem } from './contents.js';
+import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreBodySchema } from './history-import.js';
+import {
+  parseArchiveRequest,
+  rejectFileSourceExport,
+  reserveExportSlot,
+  sendArchive,
+  toPreparedDownload,
+} from './store-download.js';
 
-type Uses = ImportUses | 'datasets' | 'collections' | 'datatypes';
-type Item = Wanted & { of: 'item' };
+type Uses = HistoryImportDepKeys | 'datasets' | 'collections' | 'datatypes';
+type Item = ExportRequest & { of: 'item' };
 
 const exportsQuery = z.object({
-  limit: whole({ min: 1, max: 10_000 }).nullish(),
-  days: whole({ min: 0, max: 10_000 }).nullish(),
+  limit: integerParam({ min: 1, max: 10_000 }).nullish(),
+  days: integerParam({ min: 0, max: 10_000 }).nullish(),
 });
 
 const KINDS = { datasets: 'dataset', dataset_collections: 'collection' } as const;
 
-export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
+export const historyItemArchiveRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets, collections } = deps;
 
   app.post('/api/histories/:history/contents_from_store', async (request, reply) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
-    const body = parse(storeBody, request.body);
-    const wanted = parse(z.object(shape), request.query);
-    const store = await storeNamed(deps, caller, body, closedSignal(reply), shareOf(request));
+    const body = parse(modelStoreBodySchema, request.body);
+    const wanted = parse(z.object(fieldSelectionParams), request.query);
+    const store = await loadModelStoreFromBody(
+      deps,
+      caller,
+      body,
+      createDisconnectSignal(reply),
+      getCallerFairShare(request),
+    );
     const imported = await histories.imports.into(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: body.discarded_data ?? undefined,
@@ -43,7 +55,7 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
       ...imported.datasets.map((id) => datasets.get(caller.view, id)).filter(({ visible }) => visible),
       ...imported.collections.map((id) => collections.get(caller.view, id)),
     ];
-    return items.map((item) => answerItem(deps, caller.view, item, wanted, true));
+    return items.map((item) => serializeHistoryItem(deps, caller.view, item, wanted, true));
   });
 
   // Galaxy lists exports to file sources here. File sources are read-only on this node, so the list is empty.
@@ -56,7 +68,7 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
   for (const [path, kind] of Object.entries(KINDS)) {
     const one = `/api/histories/:history/contents/${path}/:id`;
     const own = (request: FastifyRequest) => {
-      const { view } = requireHistory(request);
+      const { view } = requireAnyAccount(request);
       const history = histories.own(view, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
       return kind === 'dataset' ? datasets.get(view, id, history.id) : collections.get(view, id, history.id);
@@ -64,12 +76,12 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
 
     app.post(`${one}/prepare_store_download`, async (request) => {
       const { id } = own(request);
-      return prepared(exportName({ of: 'item', kind, id, ...archiveAsked(request.body) }));
+      return toPreparedDownload(encodeExportId({ of: 'item', kind, id, ...parseArchiveRequest(request.body) }));
     });
 
     app.post(`${one}/write_store`, async (request) => {
       own(request);
-      return refuseWriting(request.body);
+      return rejectFileSourceExport(request.body);
     });
   }
 };
@@ -78,7 +90,7 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
  * Sends one dataset or collection as an export archive.
  * @throws the errors of `Datasets.get` and `Collections.get`
  */
-export async function sendItem(
+export async function sendHistoryItemArchive(
   deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock'>,
   reply: FastifyReply,
   view: AccountView,
@@ -89,9 +101,9 @@ export async function sendItem(
   const history = histories.own(view, item.record.history);
   // An item requested by id is exported even if it is hidden or deleted.
   const options = { includeFiles: wanted.includeFiles, includeDeleted: true, includeHidden: true };
-  if (wanted.kind === 'collection') await reserveExport(reply, view, history.id);
-  const members = await new Slices('exporting a history item').run(
-    historyMemberSteps(view, history, [item], (id) => datasets.get(view, id), options),
+  if (wanted.kind === 'collection') await reserveExportSlot(reply, view, history.id);
+  const members = await new EventLoopYielder('exporting a history item').run(
+    buildHistoryArchiveMembers(view, history, [item], (id) => datasets.get(view, id), options),
   );
   const { name } = item.record;
   const description = `The Galaxy ${wanted.kind} "${name}"`;

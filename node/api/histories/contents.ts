@@ -6,24 +6,24 @@ import type { BulkOperation, ItemRef } from '../../data/datasets/bulk.js';
 import { type ContentsQuery, UPDATE_TIME_SLACK_MS } from '../../data/datasets/contents.js';
 import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import type { ItemFacts } from '../../data/datasets/facts.js';
+import type { HistoryItemInfo } from '../../data/datasets/item-info.js';
 import type { OwnedHistory } from '../../data/sharing/owners.js';
-import { createCollection, newCollection, updateCollection } from '../datasets/collections.js';
-import { datasetChange, updateDataset } from '../datasets/datasets.js';
-import { requireHistory } from '../http/auth.js';
+import { createCollection, newCollectionSchema, updateCollection } from '../datasets/collections.js';
+import { datasetUpdateSchema, updateDataset } from '../datasets/datasets.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { LongList } from '../http/long-json.js';
-import { commaList, filters, paging, shape } from '../http/queries.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { entityId, entityIdParam, flag, parse, parseEach } from '../http/validation.js';
-import { folderIdIn } from '../libraries/library-folders.js';
-import { datasetClosed, datasetDetailed } from '../serializers/dataset.js';
-import { extraFiles } from '../serializers/dataset-details.js';
-import { chooseItemKeys } from '../serializers/item-keys.js';
-import type { Wanted } from '../serializers/keys.js';
-import { longCollection } from '../serializers/long-collection.js';
-import { provenanceOf } from '../serializers/provenance.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { commaListSchema, fieldSelectionParams, filterParams, pagingParams } from '../http/queries.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { booleanParam, entityId, entityIdParam, parse, parseEach } from '../http/validation.js';
+import { parseLibraryFolderId } from '../libraries/library-folders.js';
+import { datasetDetailed, serializeRestrictedDataset } from '../serializers/dataset.js';
+import { listDatasetExtraFiles } from '../serializers/dataset-details.js';
+import { selectHistoryItemFields } from '../serializers/item-keys.js';
+import type { ResponseFieldSelection } from '../serializers/keys.js';
+import { serializeCollectionLazily } from '../serializers/long-collection.js';
+import { serializeDatasetProvenance } from '../serializers/provenance.js';
 
 type Uses = 'libraries' | 'histories' | 'datasets' | 'collections' | 'datatypes' | 'jobs' | 'clock';
 type ContentType = 'dataset' | 'dataset_collection';
@@ -34,32 +34,32 @@ const contentType = z
   .transform((type): ContentType => (type.startsWith('dataset_collection') ? 'dataset_collection' : 'dataset'));
 
 const listQuery = z.object({
-  ...filters,
-  ...paging,
-  ...shape,
+  ...filterParams,
+  ...pagingParams,
+  ...fieldSelectionParams,
   v: z.string().max(10).optional(),
   details: z
     .union([z.string(), z.array(z.string())])
     .transform((value) => [value].flat().join(','))
     .optional(),
-  ids: commaList.optional(),
+  ids: commaListSchema.optional(),
   types: z.union([z.string(), z.array(z.string()).max(10)]).optional(),
   type: z.union([z.string(), z.array(z.string()).max(10)]).optional(),
-  deleted: flag.optional(),
-  visible: flag.optional(),
+  deleted: booleanParam.optional(),
+  visible: booleanParam.optional(),
 });
 
 const itemDeletion = z.object({
-  stop_job: flag.optional(),
-  purge: flag.optional(),
-  recursive: flag.optional(),
+  stop_job: booleanParam.optional(),
+  purge: booleanParam.optional(),
+  recursive: booleanParam.optional(),
 });
 
 const creation = z.object({
   type: contentType.optional(),
   source: z.enum(['hda', 'ldda', 'library', 'library_folder', 'new_collection', 'hdca']).optional(),
   content: z.string().max(255).nullish(),
-  copy_elements: flag.optional(),
+  copy_elements: booleanParam.optional(),
 });
 
 const itemRef = z.object({ id: entityId, history_content_type: contentType });
@@ -81,12 +81,12 @@ const bulkBody = z.object({
     .object({
       datatype: z.string().max(255).optional(),
       dbkey: z.string().max(255).optional(),
-      tags: tagTexts.optional(),
+      tags: requestTagsSchema.optional(),
     })
     .nullish(),
 });
 
-export const contentsRoutes: Routes<Uses> = (app, deps) => {
+export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets, collections, libraries } = deps;
 
   const readable = (request: FastifyRequest) =>
@@ -107,9 +107,11 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const isDetailed = detailChooser(query, deps.clock.now());
     // In this list Galaxy adds `keys` to the summary, where other routes send the keys alone.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
-    const responses = new LongList(found.items, (item) => {
+    const responses = new LazyJsonList(found.items, (item) => {
       const isRestricted = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
-      return isRestricted ? datasetClosed(item) : answerItem(deps, view, item, wanted, isDetailed(item));
+      return isRestricted
+        ? serializeRestrictedDataset(item)
+        : serializeHistoryItem(deps, view, item, wanted, isDetailed(item));
     });
     return { found, answers: responses };
   };
@@ -129,11 +131,11 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     });
 
     app.post(`/api/histories/:history/contents${path}`, async (request) => {
-      const caller = requireHistory(request);
+      const caller = requireAnyAccount(request);
       const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
       const body = parse(creation, request.body);
       if ((only ?? body.type) === 'dataset_collection' && body.source !== 'hdca') {
-        const collection = parse(newCollection, request.body);
+        const collection = parse(newCollectionSchema, request.body);
         return createCollection(deps, caller, { ...collection, history_id: history.id });
       }
       if ((only ?? body.type) === 'dataset_collection' && body.content) {
@@ -144,14 +146,14 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
           history: history.id,
           copyElements: body.copy_elements ?? true,
         });
-        return longCollection(collections, caller.view, facts);
+        return serializeCollectionLazily(collections, caller.view, facts);
       }
       if (body.source === undefined || !body.content) {
         const parameter = body.source === undefined ? 'source' : 'content';
         throw apiErrors('bad-parameter', { parameter, reason: 'is missing' });
       }
       if (body.source === 'library_folder') {
-        const folder = await libraries.folder(caller, folderIdIn(body.content));
+        const folder = await libraries.folder(caller, parseLibraryFolderId(body.content));
         const copies = await libraries.copyOut(caller, folder, history.id);
         return copies.map((record) =>
           datasetDetailed(datasets.facts(caller.view, record), deps.datatypes, caller.account),
@@ -180,7 +182,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
   }
 
   app.put('/api/histories/:history/contents/bulk', async (request) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const body = parse(bulkBody, request.body);
     const named = await parseEach(itemRef, body.items ?? [], 'items');
@@ -207,28 +209,28 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
 
     app.get(base, async (request) => {
       const { view, record } = await readable(request);
-      const wanted = parse(z.object(shape), request.query);
+      const wanted = parse(z.object(fieldSelectionParams), request.query);
       const item =
         typeIn(request) === 'dataset'
           ? openDataset(request, view, record.id)
           : await collections.read(view, entityIdParam(request.params), record.id);
-      return answerItem(deps, view, item, wanted, true);
+      return serializeHistoryItem(deps, view, item, wanted, true);
     });
 
     app.put(base, async (request) => {
-      const caller = requireHistory(request);
+      const caller = requireAnyAccount(request);
       const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
       if (typeIn(request) === 'dataset') {
         datasets.get(caller.view, id, history.id);
-        return updateDataset(deps, caller.account, id, parse(datasetChange, request.body));
+        return updateDataset(deps, caller.account, id, parse(datasetUpdateSchema, request.body));
       }
       await collections.read(caller.view, id, history.id);
       return updateCollection(deps, caller, id, request.body);
     });
 
     app.delete(base, async (request) => {
-      const caller = requireHistory(request);
+      const caller = requireAnyAccount(request);
       const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
       const wanted = { ...parse(itemDeletion, request.query), ...parse(itemDeletion, request.body) };
@@ -240,12 +242,12 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
       }
       await collections.read(caller.view, id, history.id);
       const facts = await collections.delete(caller.account, id, { purge, recursive: wanted.recursive ?? false });
-      return longCollection(collections, caller.view, facts);
+      return serializeCollectionLazily(collections, caller.view, facts);
     });
   }
 
   app.put('/api/histories/:history/contents/:id/validate', async (request) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { id: history } = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const { id } = datasets.get(caller.view, entityIdParam(request.params), history);
     await datasets.detectMetadata(caller.account, id, { validates: true });
@@ -254,14 +256,18 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/histories/:history/contents/:id/provenance', async (request) => {
     const { view, record } = await readable(request);
-    const { follow } = parse(z.object({ follow: flag.optional() }), request.query);
+    const { follow } = parse(z.object({ follow: booleanParam.optional() }), request.query);
     const { id, record: dataset } = openDataset(request, view, record.id);
-    return provenanceOf(await histories.items.provenanceFor(request.caller, view, dataset), id, follow ?? false);
+    return serializeDatasetProvenance(
+      await histories.items.provenanceFor(request.caller, view, dataset),
+      id,
+      follow ?? false,
+    );
   });
 
   app.get('/api/histories/:history/contents/:id/extra_files', async (request) => {
     const { view, record } = await readable(request);
-    return extraFiles(openDataset(request, view, record.id));
+    return listDatasetExtraFiles(openDataset(request, view, record.id));
   });
 };
 
@@ -271,19 +277,19 @@ const ITEM_PATHS: readonly [string, ContentType | undefined][] = [
   ['/dataset_collections', 'dataset_collection'],
 ];
 
-export function answerItem(
+export function serializeHistoryItem(
   deps: Pick<ApiDeps, 'collections' | 'datatypes'>,
   view: OwnedHistory['view'],
-  item: ItemFacts,
-  wanted: Wanted,
+  item: HistoryItemInfo,
+  wanted: ResponseFieldSelection,
   full: boolean,
 ) {
   const detailed = () =>
     item.kind === 'dataset'
       ? datasetDetailed(item, deps.datatypes, view.account)
-      : longCollection(deps.collections, view, item);
+      : serializeCollectionLazily(deps.collections, view, item);
   if (full && wanted.keys === undefined && wanted.view === undefined) return detailed();
-  return chooseItemKeys(item, detailed, wanted, 'summary');
+  return selectHistoryItemFields(item, detailed, wanted, 'summary');
 }
 
 /**
@@ -291,7 +297,7 @@ export function answerItem(
  * item's list and detail views, and a summary erases the details. On page load it requests details of recent changes
  * and then a summary list, so recently changed items must be detailed in both responses.
  */
-function detailChooser(query: z.output<typeof listQuery>, now: number): (item: ItemFacts) => boolean {
+function detailChooser(query: z.output<typeof listQuery>, now: number): (item: HistoryItemInfo) => boolean {
   if (query.details === 'all') return () => true;
   const ids = new Set((query.details ?? '').split(','));
   const recent = query.v === 'dev' ? now - 2 * UPDATE_TIME_SLACK_MS : Number.POSITIVE_INFINITY;
@@ -301,7 +307,7 @@ function detailChooser(query: z.output<typeof listQuery>, now: number): (item: I
 /** Largest recently changed collection to list in detail. Details include all elements, which the client can page. */
 const RECENT_ELEMENTS_MAX = 100;
 
-function datasetCount(item: ItemFacts): number {
+function datasetCount(item: HistoryItemInfo): number {
   return item.kind === 'dataset' ? 1 : Object.values(item.states).reduce((sum, count) => sum + count, 0);
 }
 

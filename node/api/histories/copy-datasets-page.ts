@@ -1,8 +1,8 @@
 /** Renders the server-side page for "Copy Datasets" in the history menu. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { formPage } from '../http/form-page.js';
+import { renderFormPage } from '../http/form-page.js';
 
-export interface CopyPage {
+export interface CopyDatasetsPageData {
   /** Id of the source history, which is one of `histories`. */
   source: string;
   histories: readonly { id: string; name: string }[];
@@ -12,7 +12,7 @@ export interface CopyPage {
   message?: { text: string; isError: boolean };
 }
 
-export function copyPage({ source, histories, items, isCut, message }: CopyPage): string {
+export function renderCopyDatasetsPage({ source, histories, items, isCut, message }: CopyDatasetsPageData): string {
   const choice = ({ id, name }: { id: string; name: string }) =>
     `<option value="${escapeHtml(id)}"${id === source ? ' selected' : ''}>${escapeHtml(name)}</option>`;
   const box = (field: string, value: string, label: string) =>
@@ -22,7 +22,7 @@ export function copyPage({ source, histories, items, isCut, message }: CopyPage)
     box('source_content_ids', value, `${hid}: ${name}${isCollection ? ' (collection)' : ''}`),
   );
   const targets = histories.map(({ id, name }) => box('target_history_ids', id, name));
-  return formPage(
+  return renderFormPage(
     'Copy datasets and collections',
     `${notice}
 <form method="get" action="/dataset/copy_datasets">

@@ -7,9 +7,9 @@ import type { ItemRef } from '../../data/datasets/bulk.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendFormPage, several } from '../http/form-page.js';
+import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
 import { entityId, entityIdParam, parse } from '../http/validation.js';
-import { type CopyPage, copyPage } from './copy-datasets-page.js';
+import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
 type Caller = ReturnType<typeof requireAccount>;
@@ -21,11 +21,11 @@ const TARGETS_MAX = 100;
 const shownQuery = z.object({ source_history: entityId.optional() });
 const form = z.object({
   source_history: entityId,
-  source_content_ids: several(
+  source_content_ids: repeatedFieldSchema(
     z.string().regex(/^(dataset|collection)\|[0-9a-f]{16}$/, 'must be dataset|ID or collection|ID'),
     SHOWN_MAX,
   ),
-  target_history_ids: several(entityId, TARGETS_MAX),
+  target_history_ids: repeatedFieldSchema(entityId, TARGETS_MAX),
   new_history_name: z.string().trim().max(255).optional(),
 });
 
@@ -67,7 +67,7 @@ async function copyAll(
   deps: Pick<ApiDeps, Uses>,
   caller: Caller,
   body: z.output<typeof form>,
-): Promise<NonNullable<CopyPage['message']>> {
+): Promise<NonNullable<CopyDatasetsPageData['message']>> {
   const { source_content_ids: chosen, target_history_ids: targets, new_history_name: name } = body;
   if (chosen.length === 0) return { text: 'Select the datasets or collections to copy.', isError: true };
   if (targets.length === 0 && !name) return { text: 'Choose a history to copy into.', isError: true };
@@ -129,14 +129,14 @@ async function show(
   { view }: Caller,
   reply: FastifyReply,
   source: string | undefined,
-  message?: CopyPage['message'],
+  message?: CopyDatasetsPageData['message'],
 ): Promise<unknown> {
   const history = source === undefined ? await histories.current(view.account) : histories.own(view, source);
   const { id } = history;
   await histories.catchUp(view, [history]);
   const query = { deleted: false, visible: true, order: 'hid-dsc' };
   const { items, total } = datasets.list(view, id, { ...query, limit: SHOWN_MAX });
-  const page = copyPage({
+  const page = renderCopyDatasetsPage({
     source: id,
     histories: histories.list(view, {}).histories,
     items: items.map(({ kind, id: item, hid, record }) => ({

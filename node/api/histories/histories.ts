@@ -4,73 +4,87 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { HistoryChange, HistoryQuery } from '../../data/histories/histories.js';
-import { asksForSize } from '../../data/histories/selection.js';
+import { isQueryBySize } from '../../data/histories/selection.js';
 import type { OwnedHistory } from '../../data/sharing/owners.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { closedSignal } from '../datasets/display.js';
-import { requireAccount, requireAdmin, requireHistory } from '../http/auth.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { createDisconnectSignal } from '../datasets/display.js';
+import { requireAccount, requireAdmin, requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { readForm } from '../http/form-body.js';
-import { filters, paging, purgeFlag, shape } from '../http/queries.js';
-import { shareOf } from '../http/request-share.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
-import { historyDetailed, historySummary, historyWithoutIds } from '../serializers/history.js';
-import { wantsIds } from '../serializers/history-answer.js';
-import { chooseKeys, type Wanted } from '../serializers/keys.js';
-import { type ImportUses, importArchive, requireSource, storeBody } from './history-import.js';
-import { historyReply, ownerField } from './history-reply.js';
+import { fieldSelectionParams, filterParams, pagingParams, purgeFlagSchema } from '../http/queries.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { historyDetailed, historySummary, historyWithoutStateIds } from '../serializers/history.js';
+import { includesStateIds } from '../serializers/history-response.js';
+import { type ResponseFieldSelection, selectResponseFields } from '../serializers/keys.js';
+import {
+  type HistoryImportDepKeys,
+  importHistoryArchive,
+  modelStoreBodySchema,
+  requireModelStoreSource,
+} from './history-import.js';
+import { createHistoryResponder, getHistoryOwnerFlag } from './history-reply.js';
 
 const listQuery = z.object({
-  ...filters,
-  ...paging,
-  ...shape,
-  all: flag.optional(),
-  deleted: flag.optional(),
+  ...filterParams,
+  ...pagingParams,
+  ...fieldSelectionParams,
+  all: booleanParam.optional(),
+  deleted: booleanParam.optional(),
   search: z.string().max(1000).optional(),
   sort_by: z.enum(['create_time', 'name', 'update_time', 'username']).optional(),
-  sort_desc: flag.optional(),
-  show_own: flag.optional(),
-  show_published: flag.optional(),
-  show_shared: flag.optional(),
-  show_archived: flag.optional(),
+  sort_desc: booleanParam.optional(),
+  show_own: booleanParam.optional(),
+  show_published: booleanParam.optional(),
+  show_shared: booleanParam.optional(),
+  show_archived: booleanParam.optional(),
 });
 
-const name = z.string().overwrite(originalText).trim().max(255);
-const annotation = z.string().overwrite(originalText).max(65_535).nullable();
+const name = z.string().overwrite(unescapeActiveMarkup).trim().max(255);
+const annotation = z.string().overwrite(unescapeActiveMarkup).max(65_535).nullable();
 
 const creation = z.object({
   name: name.nullish(),
   history_id: entityId.nullish(),
-  all_datasets: flag.nullish(),
+  all_datasets: booleanParam.nullish(),
 });
 
 const change = z.object({
   name: name.min(1).optional(),
   annotation: annotation.optional(),
-  tags: tagTexts.nullish(),
-  deleted: flag.optional(),
-  purged: flag.optional(),
-  published: flag.optional(),
-  importable: flag.optional(),
-  archived: flag.optional(),
+  tags: requestTagsSchema.nullish(),
+  deleted: booleanParam.optional(),
+  purged: booleanParam.optional(),
+  published: booleanParam.optional(),
+  importable: booleanParam.optional(),
+  archived: booleanParam.optional(),
   genome_build: z.string().max(255).optional(),
 });
 
-const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: flag.optional() });
+const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: booleanParam.optional() });
 
-export const historyRoutes: Routes<ImportUses> = (app, deps) => {
+export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   const { histories } = deps;
-  const respond = historyReply(histories);
-  const serializeAll = async (request: FastifyRequest, found: readonly OwnedHistory[], wanted: Wanted) => {
+  const respond = createHistoryResponder(histories);
+  const serializeAll = async (
+    request: FastifyRequest,
+    found: readonly OwnedHistory[],
+    wanted: ResponseFieldSelection,
+  ) => {
     await histories.catchUpAll(found);
-    const detailed = wantsIds(wanted, 'summary') ? historyDetailed : historyWithoutIds;
+    const detailed = includesStateIds(wanted, 'summary') ? historyDetailed : historyWithoutStateIds;
     return found.map(({ view, record: { id } }) => {
       const record = histories.own(view, id);
       const stats = histories.stats(view, record);
       const summary = { ...historySummary(record, stats), username: ownerName(view) };
-      const owner = ownerField(request, view);
-      return chooseKeys(summary, () => Object.assign(detailed(view, record, stats), { owner }), wanted, 'summary');
+      const owner = getHistoryOwnerFlag(request, view);
+      return selectResponseFields(
+        summary,
+        () => Object.assign(detailed(view, record, stats), { owner }),
+        wanted,
+        'summary',
+      );
     });
   };
   const allDetailed = (request: FastifyRequest, view: AccountView, records: readonly HistoryRecord[]) =>
@@ -145,17 +159,17 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   });
 
   app.post('/api/histories', async (request, reply) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const form = request.isMultipart() ? await readForm(request, deps.uploads) : undefined;
     const fields = form?.fields ?? ((request.body ?? {}) as Record<string, unknown>);
     if (form?.files.size || fields.archive_source || fields.archive_file) {
       requireAccount(request);
-      return importArchive(
+      return importHistoryArchive(
         deps,
         caller,
         { fields, files: form?.files ?? new Map() },
-        closedSignal(reply),
-        shareOf(request),
+        createDisconnectSignal(reply),
+        getCallerFairShare(request),
       );
     }
     const body = parse(creation, fields);
@@ -173,9 +187,15 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
 
   const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
     const caller = requireAccount(request);
-    const fields = parse(storeBody, request.body);
-    requireSource(fields);
-    return importArchive(deps, caller, { fields, files: new Map() }, closedSignal(reply), shareOf(request));
+    const fields = parse(modelStoreBodySchema, request.body);
+    requireModelStoreSource(fields);
+    return importHistoryArchive(
+      deps,
+      caller,
+      { fields, files: new Map() },
+      createDisconnectSignal(reply),
+      getCallerFairShare(request),
+    );
   };
   app.post('/api/histories/from_store', async (request, reply) => {
     const { history_id: id } = await fromStore(request, reply);
@@ -208,13 +228,13 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   });
 
   app.get('/api/histories/:id', async (request, reply) => {
-    const query = parse(z.object(shape), request.query);
+    const query = parse(z.object(fieldSelectionParams), request.query);
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     return respond(reply, view, record, query);
   });
 
   app.put('/api/histories/:id', async (request, reply) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     const body = parse(change, request.body);
     // Sharing requires a registered account, because sharing links contain the owner's public name.
@@ -226,9 +246,9 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   });
 
   app.delete('/api/histories/:id', async (request, reply) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
+    const purge = parse(purgeFlagSchema, request.query).purge ?? parse(purgeFlagSchema, request.body).purge ?? false;
     return respond(reply, caller.view, await histories.delete(caller.account, id, { purge }));
   });
 
@@ -245,7 +265,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   });
 
   app.put('/api/histories/:id/set_as_current', async (request, reply) => {
-    const { account, view } = requireHistory(request);
+    const { account, view } = requireAnyAccount(request);
     return respond(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
   });
 };
@@ -255,7 +275,7 @@ async function listOwnHistories(
   view: AccountView,
   query: HistoryQuery,
 ): Promise<{ histories: OwnedHistory[]; total: number }> {
-  if (asksForSize(query)) await histories.catchUp(view, view.list('history'));
+  if (isQueryBySize(query)) await histories.catchUp(view, view.list('history'));
   const { histories: records, total } = histories.list(view, query);
   return { histories: records.map((record) => ({ account: view.account, view, record })), total };
 }

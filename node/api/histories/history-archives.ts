@@ -4,55 +4,61 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import { historyMemberSteps } from '../../data/model-store/export.js';
-import { exportName, type Wanted, wantedBy } from '../../data/model-store/exports.js';
-import type { MayRead } from '../../data/provenance/lineage.js';
-import { linkKey, type Reader } from '../../data/sharing/access.js';
-import { requireHistory } from '../http/auth.js';
+import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
+import { decodeExportId, type ExportRequest, encodeExportId } from '../../data/model-store/exports.js';
+import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
+import { type AccessRequester, getSharingLinkKey } from '../../data/sharing/access.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { requestAddress } from '../http/request-address.js';
-import { entityIdParam, flag, parse } from '../http/validation.js';
-import { type InvocationArchiveUses, sendInvocation } from '../workflows/invocation-archives.js';
-import { sendCollection } from './archives.js';
-import { sendItem } from './content-stores.js';
-import { archiveAsked, prepared, refuseWriting, reserveExport, sendArchive } from './store-download.js';
+import { getRequestBaseUrl } from '../http/request-address.js';
+import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { type InvocationArchiveDepKeys, sendInvocationExport } from '../workflows/invocation-archives.js';
+import { sendCollectionZip } from './archives.js';
+import { sendHistoryItemArchive } from './content-stores.js';
+import {
+  parseArchiveRequest,
+  rejectFileSourceExport,
+  reserveExportSlot,
+  sendArchive,
+  toPreparedDownload,
+} from './store-download.js';
 
 const exportBody = z.object({
-  gzip: flag.nullish(),
-  include_hidden: flag.nullish(),
-  include_deleted: flag.nullish(),
-  force: flag.nullish(),
+  gzip: booleanParam.nullish(),
+  include_hidden: booleanParam.nullish(),
+  include_deleted: booleanParam.nullish(),
+  force: booleanParam.nullish(),
 });
 
 const requestId = z.object({ id: z.string().min(1).max(64) });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
 
-export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'identity'> = (app, deps) => {
+export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' | 'identity'> = (app, deps) => {
   const { histories } = deps;
 
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    return prepared(exportName({ of: 'history', history: id, ...archiveAsked(request.body) }));
+    return toPreparedDownload(encodeExportId({ of: 'history', history: id, ...parseArchiveRequest(request.body) }));
   });
 
   app.post('/api/histories/:id/write_store', async (request) => {
-    histories.own(requireHistory(request).view, entityIdParam(request.params));
-    return refuseWriting(request.body);
+    histories.own(requireAnyAccount(request).view, entityIdParam(request.params));
+    return rejectFileSourceExport(request.body);
   });
 
   app.post('/api/dataset_collections/:id/prepare_download', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const { id } = deps.collections.record(view, entityIdParam(request.params));
-    return prepared(exportName({ of: 'collection', collection: id }));
+    return toPreparedDownload(encodeExportId({ of: 'collection', collection: id }));
   });
 
   app.get('/api/short_term_storage/:id/ready', async (request) => {
-    const { view } = requireHistory(request);
-    const wanted = wantedBy(parse(requestId, request.params).id);
+    const { view } = requireAnyAccount(request);
+    const wanted = decodeExportId(parse(requestId, request.params).id);
     if (wanted.of === 'history') histories.own(view, wanted.history);
     else if (wanted.of === 'invocation') deps.invocations.get(view, wanted.invocation);
     else if (wanted.of === 'collection') deps.collections.record(view, wanted.collection);
@@ -62,13 +68,13 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
   });
 
   app.get('/api/short_term_storage/:id', async (request, reply) => {
-    const { view } = requireHistory(request);
-    return send(deps, request, reply, view, wantedBy(parse(requestId, request.params).id));
+    const { view } = requireAnyAccount(request);
+    return send(deps, request, reply, view, decodeExportId(parse(requestId, request.params).id));
   });
 
   const serializeExport = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
     const path = `/api/histories/${history.id}/exports`;
-    const address = requestAddress(request, deps.options.publicUrl) + path;
+    const address = getRequestBaseUrl(request, deps.options.publicUrl) + path;
     // An id alone grants no access, so the export URL of a history that is shared by link includes the link's slug.
     const query = history.importable && !history.published ? `?slug=${encodeURIComponent(history.slug ?? '')}` : '';
     return {
@@ -86,7 +92,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
 
   // Clients poll this route, without a body, until the export is ready. On this node it is ready immediately.
   app.put('/api/histories/:id/exports', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
     const body = parse(exportBody, { ...(request.query as object), ...((request.body as object | null) ?? {}) });
     const last = histories.exports.last(view, history.id);
@@ -98,7 +104,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
 
   // Archives are generated on download, so the default export is always ready for the client to offer.
   app.get('/api/histories/:id/exports', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
     const last = histories.exports.last(view, history.id);
     return [serializeExport(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
@@ -107,8 +113,8 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
   app.get('/api/histories/:id/exports/:export', async (request, reply) => {
     const id = entityIdParam(request.params);
     const { slug } = parse(linkQuery, request.query);
-    const links = new Set([...(request.caller.links ?? []), ...(slug ? [linkKey({ id, slug })] : [])]);
-    const reader: Reader = { view: request.caller.view, admin: false, links, request: request.id };
+    const links = new Set([...(request.caller.links ?? []), ...(slug ? [getSharingLinkKey({ id, slug })] : [])]);
+    const reader: AccessRequester = { view: request.caller.view, admin: false, links, request: request.id };
     const { view } = await histories.readable(reader, id).catch((error) => {
       // Respond identically for a private and a missing history, to avoid revealing that it exists.
       throw reader.view && isDomainError(error, 'histories/not-accessible')
@@ -116,7 +122,9 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
         : error;
     });
     const { export: name } = parse(exportParams, request.params);
-    const wanted = wantedBy(name === 'latest' ? (histories.exports.last(view, id)?.name ?? nameOf(id, {})) : name);
+    const wanted = decodeExportId(
+      name === 'latest' ? (histories.exports.last(view, id)?.name ?? nameOf(id, {})) : name,
+    );
     if (wanted.of !== 'history' || wanted.history !== id) throw historyErrors('no-export', { id: name });
     const mayRead = view.account === reader.view?.account ? undefined : histories.items.readableBy(reader, view);
     return send(deps, request, reply, view, wanted, mayRead);
@@ -124,7 +132,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
 };
 
 function nameOf(history: string, options: z.output<typeof exportBody>): string {
-  return exportName({
+  return encodeExportId({
     of: 'history',
     history,
     format: (options.gzip ?? true) ? 'tar.gz' : 'tar',
@@ -135,22 +143,22 @@ function nameOf(history: string, options: z.output<typeof exportBody>): string {
 }
 
 async function send(
-  deps: Pick<ApiDeps, InvocationArchiveUses>,
+  deps: Pick<ApiDeps, InvocationArchiveDepKeys>,
   request: FastifyRequest,
   reply: FastifyReply,
   view: AccountView,
-  wanted: Wanted,
-  mayRead?: MayRead,
+  wanted: ExportRequest,
+  mayRead?: ReadPermissionCheck,
 ): Promise<unknown> {
   const { histories, datasets } = deps;
-  if (wanted.of === 'collection') return sendCollection(deps, request, reply, view, wanted.collection);
-  if (wanted.of === 'invocation') return sendInvocation(deps, reply, view, wanted);
-  if (wanted.of === 'item') return sendItem(deps, reply, view, wanted);
+  if (wanted.of === 'collection') return sendCollectionZip(deps, request, reply, view, wanted.collection);
+  if (wanted.of === 'invocation') return sendInvocationExport(deps, reply, view, wanted);
+  if (wanted.of === 'item') return sendHistoryItemArchive(deps, reply, view, wanted);
   const history = histories.own(view, wanted.history);
-  await reserveExport(reply, view, history.id);
+  await reserveExportSlot(reply, view, history.id);
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
-  const members = await new Slices('exporting a history').run(
-    historyMemberSteps(view, history, items, (id) => datasets.get(view, id), { ...wanted, mayRead }),
+  const members = await new EventLoopYielder('exporting a history').run(
+    buildHistoryArchiveMembers(view, history, items, (id) => datasets.get(view, id), { ...wanted, mayRead }),
   );
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;

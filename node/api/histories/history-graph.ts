@@ -1,25 +1,25 @@
 /** Route for a history's provenance graph: /api/histories/{id}/graph. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
-import { type GraphNode, historyGraph, type NodeRef } from '../../data/histories/graph.js';
+import { buildHistoryGraph, type GraphNode, type GraphNodeRef } from '../../data/histories/graph.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, entityIdParam, flag, parse, whole } from '../http/validation.js';
-import { toolOf } from '../serializers/job.js';
+import { booleanParam, entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { findToolForJob } from '../serializers/job.js';
 
 type Schemas = components['schemas'];
 
 const NODES_MAX = 1000;
 
 const query = z.object({
-  limit: whole({ min: 1, max: 1_000_000_000 })
+  limit: integerParam({ min: 1, max: 1_000_000_000 })
     .transform((limit) => Math.min(limit, NODES_MAX))
     .default(500),
-  include_deleted: flag.default(false),
+  include_deleted: booleanParam.default(false),
   seed_src: z.enum(['hda', 'hdca', 'tool_request']).optional(),
   seed_id: entityId.optional(),
   direction: z.enum(['backward', 'forward', 'both']).default('both'),
-  depth: whole({ min: 1, max: 20 }).default(5),
+  depth: integerParam({ min: 1, max: 20 }).default(5),
   seed_scope_src: z.enum(['hda', 'hdca']).optional(),
   seed_scope_id: entityId.optional(),
 });
@@ -32,7 +32,7 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
     const options = parse(query, rawQuery);
     const seed = pair('seed', options.seed_src, options.seed_id);
     const around = pair('seed_scope', options.seed_scope_src, options.seed_scope_id);
-    const graph = await historyGraph(view, await datasets.allItems(view, record.id), {
+    const graph = await buildHistoryGraph(view, await datasets.allItems(view, record.id), {
       maySee: (item) => item.kind === 'collection' || histories.items.mayRead(caller, view, item.record),
       limit: options.limit,
       includeDeleted: options.include_deleted,
@@ -54,7 +54,7 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
   });
 };
 
-function pair(name: string, src: NodeRef['src'] | undefined, id: string | undefined): NodeRef | undefined {
+function pair(name: string, src: GraphNodeRef['src'] | undefined, id: string | undefined): GraphNodeRef | undefined {
   if (src !== undefined && id !== undefined) return { src, id };
   if (src === undefined && id === undefined) return undefined;
   throw apiErrors('bad-parameter', { parameter: `${name}_${src ? 'id' : 'src'}`, reason: 'is missing' });
@@ -62,7 +62,7 @@ function pair(name: string, src: NodeRef['src'] | undefined, id: string | undefi
 
 function serializeNode(toolbox: ApiDeps['toolbox'], node: GraphNode): Schemas['GraphNode'] {
   if ('job' in node) {
-    return { ...node.ref, tool_id: node.job.tool, tool_name: toolOf(toolbox, node.job)?.name ?? null };
+    return { ...node.ref, tool_id: node.job.tool, tool_name: findToolForJob(toolbox, node.job)?.name ?? null };
   }
   const { item } = node;
   const { hid, deleted, visible, state } = item;

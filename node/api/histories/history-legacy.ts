@@ -3,21 +3,21 @@
  * three seconds, and gets 200 with JSON `null` if nothing has changed.
  */
 import { z } from 'zod';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { catchUpJobs, selectJobs } from '../../data/datasets/job-queries.js';
-import { jobState } from '../../data/datasets/job-state.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
+import { getJobState } from '../../data/datasets/job-state.js';
 import { parseTime } from '../../data/histories/query.js';
-import { requireHistory } from '../http/auth.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { entityId, flag, parse } from '../http/validation.js';
-import { historyWithoutIds } from '../serializers/history.js';
-import { galaxyTime } from '../serializers/time.js';
-import { historyReply, ownerField } from './history-reply.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
+import { historyWithoutStateIds } from '../serializers/history.js';
+import { formatGalaxyTime } from '../serializers/time.js';
+import { createHistoryResponder, getHistoryOwnerFlag } from './history-reply.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
 const chosen = z.object({ id: entityId });
 const onlyCurrent = z.object({
-  current: flag.refine(Boolean, 'must be true: only the current history can be resumed'),
+  current: booleanParam.refine(Boolean, 'must be true: only the current history can be resumed'),
 });
 const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 
@@ -25,7 +25,7 @@ const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 const POLLED_IDS_MAX = 1000;
 
 export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histories, jobs }) => {
-  const respond = historyReply(histories);
+  const respond = createHistoryResponder(histories);
 
   app.get('/history/current_history_json', async (request, reply) => {
     const { since } = parse(pollQuery, request.query);
@@ -42,34 +42,37 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
     if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) return respond(reply, view, record);
     // Omit `state_ids`, which Galaxy's client never reads.
     const now = histories.own(view, record.id);
-    const shown = { ...historyWithoutIds(view, now, histories.stats(view, now)), owner: ownerField(request, view) };
+    const shown = {
+      ...historyWithoutStateIds(view, now, histories.stats(view, now)),
+      owner: getHistoryOwnerFlag(request, view),
+    };
     // Galaxy's client ignores a response that is not later than the time it knows, until the page is reloaded.
-    return isAhead ? { ...shown, update_time: galaxyTime(known + 1) } : shown;
+    return isAhead ? { ...shown, update_time: formatGalaxyTime(known + 1) } : shown;
   });
 
   app.get('/history/create_new_current', async (request, reply) => {
-    const { account, view } = requireHistory(request);
+    const { account, view } = requireAnyAccount(request);
     const record = await histories.createCurrent(account);
     return respond(reply, view, record);
   });
 
   app.get('/history/set_as_current', async (request, reply) => {
-    const { account, view } = requireHistory(request);
+    const { account, view } = requireAnyAccount(request);
     const record = await histories.setCurrent(account, parse(chosen, request.query).id);
     return respond(reply, view, record);
   });
 
   // "Resume Paused Jobs" in the history's menu calls this. A job stays paused while its input is still unusable.
   app.get('/history/resume_paused_jobs', async (request) => {
-    const { account, view } = requireHistory(request);
+    const { account, view } = requireAnyAccount(request);
     parse(onlyCurrent, request.query);
     const { id: history } = await histories.current(account);
-    await catchUpJobs(view);
+    await refreshJobIndex(view);
     const paused = () =>
       selectJobs(view, { history, states: ['paused'], orderBy: 'create_time' }, (job) =>
-        jobState(job, jobs.local(job.id)),
+        getJobState(job, jobs.local(job.id)),
       );
-    const slices = new Slices('resuming paused jobs');
+    const slices = new EventLoopYielder('resuming paused jobs');
     for (const { id } of paused().reverse()) {
       if (slices.isDue()) await slices.pause();
       await jobs.resume?.(account, id);
@@ -83,12 +86,12 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
 
   // The pencil on a card of the histories list opens this form.
   app.get('/history/rename', async (request) => {
-    const { name } = await histories.changeable(requireHistory(request), parse(chosen, request.query).id);
+    const { name } = await histories.changeable(requireAnyAccount(request), parse(chosen, request.query).id);
     return { title: 'Rename history', inputs: [{ name: 'name', label: 'New name', type: 'text', value: name }] };
   });
 
   app.put('/history/rename', async (request) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { id } = await histories.changeable(caller, parse(chosen, request.query).id);
     const { name } = await histories.update(caller.account, id, parse(renamed, request.body));
     return { message: `The history was renamed to "${name}".`, status: 'success' };

@@ -2,29 +2,29 @@
 
 import { z } from 'zod';
 import type { JobRecord } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { BulkOperation, ItemRef } from '../../data/datasets/bulk.js';
 import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
-import type { CollectionFacts } from '../../data/datasets/facts.js';
-import { itemsIn } from '../../data/histories/item-walk.js';
-import { requireHistory } from '../http/auth.js';
+import type { CollectionInfo } from '../../data/datasets/item-info.js';
+import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { LongList } from '../http/long-json.js';
-import { commaList } from '../http/queries.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
-import { itemSummary } from '../serializers/collection.js';
-import { invocationJobs } from '../serializers/invocation.js';
-import { stateOf, toolOf } from '../serializers/job.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { commaListSchema } from '../http/queries.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { historyItemSummary } from '../serializers/collection.js';
+import { summarizeInvocationJobs } from '../serializers/invocation.js';
+import { findToolForJob, getApiJobState } from '../serializers/job.js';
 
-const summaryQuery = z.object({ ids: commaList.optional(), types: commaList.optional() });
+const summaryQuery = z.object({ ids: commaListSchema.optional(), types: commaListSchema.optional() });
 
 const batchBody = z.object({
   items: z
     .array(z.object({ id: entityId, history_content_type: z.enum(['dataset', 'dataset_collection']) }))
     .max(BULK_ITEMS_MAX),
-  deleted: flag.optional(),
-  visible: flag.optional(),
+  deleted: booleanParam.optional(),
+  visible: booleanParam.optional(),
 });
 
 const copyBody = z.object({ dbkey: z.string().min(1).max(255) });
@@ -34,10 +34,10 @@ type Uses = 'histories' | 'datasets' | 'collections' | 'toolbox' | 'jobs' | 'inv
 export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets, collections, toolbox, jobs, invocations } = deps;
   const stateOfJob = (record: JobRecord) => {
-    const state = stateOf({ record, local: jobs.local(record.id) });
+    const state = getApiJobState({ record, local: jobs.local(record.id) });
     return { id: record.id, model: 'Job', populated_state: 'ok', states: { [state]: 1 } };
   };
-  const statesOfJobs = ({ id, jobs: states, population }: CollectionFacts) => {
+  const statesOfJobs = ({ id, jobs: states, population }: CollectionInfo) => {
     return { id, model: 'ImplicitCollectionJobs', populated_state: population.is, states };
   };
 
@@ -55,7 +55,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
       }
       if (types[index] === 'WorkflowInvocation') {
         const isHere = view.get('invocation', id)?.history === record.id;
-        return isHere ? [invocationJobs(invocations.get(view, id), jobs)] : [];
+        return isHere ? [summarizeInvocationJobs(invocations.get(view, id), jobs)] : [];
       }
       return view.get('collection', id)?.history === record.id ? [statesOfJobs(await collections.read(view, id))] : [];
     };
@@ -79,17 +79,20 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/histories/:id/citations', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     const used = new Map<string, JobRecord>();
-    await new Slices('finding citations').each(itemsIn(view, record.id, 'dataset'), (dataset) => {
-      const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
-      if (job) used.set(JSON.stringify([job.tool, job.toolVersion]), job);
-    });
-    const citations = Array.from(used.values()).flatMap((job) => toolOf(toolbox, job)?.citations ?? []);
+    await new EventLoopYielder('finding citations').each(
+      iterateHistoryRecords(view, record.id, 'dataset'),
+      (dataset) => {
+        const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
+        if (job) used.set(JSON.stringify([job.tool, job.toolVersion]), job);
+      },
+    );
+    const citations = Array.from(used.values()).flatMap((job) => findToolForJob(toolbox, job)?.citations ?? []);
     const once = new Map(citations.map((one) => [one.content, one]));
     return Array.from(once.values(), ({ type, content }) => ({ format: 'bibtex', type, content }));
   });
 
   app.put('/api/histories/:id/contents', async (request) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { id: history } = await histories.changeable(caller, entityIdParam(request.params));
     const { items, deleted, visible } = parse(batchBody, request.body);
     const refs = items.map(
@@ -107,15 +110,15 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
     const changed = refs.filter(({ id }) => !failed.has(id));
     const { view } = caller;
     return {
-      items: new LongList(changed, ({ kind, id }) =>
-        itemSummary(kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history)),
+      items: new LazyJsonList(changed, ({ kind, id }) =>
+        historyItemSummary(kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history)),
       ),
     };
   });
 
   // The client changes a collection's genome build by copying it, because jobs may have used the original.
   app.post('/api/dataset_collections/:id/copy', async (request, reply) => {
-    const { account, view } = requireHistory(request);
+    const { account, view } = requireAnyAccount(request);
     const { dbkey } = parse(copyBody, request.body);
     const id = entityIdParam(request.params);
     const record = collections.record(view, id);

@@ -3,11 +3,11 @@
  */
 
 import { z } from 'zod';
-import { linkKey } from '../../data/sharing/access.js';
-import { writeGa } from '../../workflows/ga.js';
-import { rememberLink } from '../http/auth.js';
+import { getSharingLinkKey } from '../../data/sharing/access.js';
+import { serializeGaWorkflow } from '../../workflows/ga.js';
+import { rememberSharingLink } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { entryPage } from '../http/entry-page.js';
+import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { parse } from '../http/validation.js';
 
@@ -32,11 +32,11 @@ export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
       const { user, slug } = parse(link, request.params);
       const found = await things().byLink(request.caller, user, slug);
       if (found) {
-        rememberLink(request, reply, deps, linkKey(found.record));
+        rememberSharingLink(request, reply, deps, getSharingLinkKey(found.record));
         return reply.redirect(`/published/${page}?id=${found.record.id}`, 302);
       }
       reply.code(404).type('text/html; charset=utf-8');
-      return entryPage({
+      return renderInterstitialPage({
         title: `Shared ${what} not found`,
         text: [
           `There is no shared ${what} at /u/${user}/${letter}/${slug}.`,
@@ -52,6 +52,6 @@ export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
     const { user, slug } = parse(link, request.params);
     const found = await deps.workflows.shown.byLink(request.caller, user, slug);
     if (found === undefined) throw apiErrors('not-found', { what: 'shared workflow', id: `/u/${user}/w/${slug}` });
-    return writeGa(deps.workflows.definition(found.view, found.record.id).definition);
+    return serializeGaWorkflow(deps.workflows.definition(found.view, found.record.id).definition);
   });
 };

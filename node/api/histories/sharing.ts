@@ -4,13 +4,13 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { AccountView, ShownKind } from '../../../protocol/account/records.js';
-import type { Person, ShownChange, ShownThings } from '../../data/sharing/shareables.js';
+import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
+import type { ShareableItems, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
 import type { Permissions, ShareOption, ShareReport } from '../../data/sharing/sharing.js';
-import { requireAccount, requireCaller } from '../http/auth.js';
+import { requireAccount, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, entityIdParam, flag, parse, texts } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parse, stringListParam } from '../http/validation.js';
 import { sharingStatus } from '../serializers/history.js';
 
 const shareBody = z.object({
@@ -18,39 +18,39 @@ const shareBody = z.object({
   share_option: z.enum(['make_public', 'make_accessible_to_shared', 'no_changes']).nullish(),
 });
 
-export const roleList = z
-  .union([texts, z.null()])
+export const roleIdListSchema = z
+  .union([stringListParam, z.null()])
   .transform((ids) => (ids ?? []).flatMap((text) => text.split(',')).filter((id) => id !== ''))
   .pipe(z.array(entityId).max(100));
 const permissionsBody = z.object({
   action: z.enum(['set_permissions', 'make_private', 'remove_restrictions']).nullish(),
   // Accept both the `[]` field names that Galaxy's forms send and the plain names that scripts use.
-  'access_ids[]': roleList.optional(),
-  access_ids: roleList.optional(),
-  access: roleList.optional(),
-  'manage_ids[]': roleList.optional(),
-  manage_ids: roleList.optional(),
-  manage: roleList.optional(),
+  'access_ids[]': roleIdListSchema.optional(),
+  access_ids: roleIdListSchema.optional(),
+  access: roleIdListSchema.optional(),
+  'manage_ids[]': roleIdListSchema.optional(),
+  manage_ids: roleIdListSchema.optional(),
+  manage: roleIdListSchema.optional(),
 });
 
-const privateForm = z.object({ history_id: entityId.optional(), all_histories: flag.optional() });
+const privateForm = z.object({ history_id: entityId.optional(), all_histories: booleanParam.optional() });
 
 /** The operations that the sharing routes need for one kind of shareable item. */
 interface Sharable {
   path: string;
-  kind: ShownKind;
+  kind: ShareableItemKind;
   own(caller: Caller, id: string): Promise<unknown>;
-  show(account: string, id: string, change: ShownChange): Promise<unknown>;
+  show(account: string, id: string, change: SharingSettingsChange): Promise<unknown>;
   /** Shares the item with users. Returns a report only if its contents have their own permissions, as in a history. */
   shareWith(
     account: string,
     id: string,
-    people: readonly Person[],
+    people: readonly ShareRecipient[],
     option: ShareOption | undefined,
   ): Promise<ShareReport | undefined>;
 }
 
-const LINK_ACCESS: Record<string, ShownChange> = {
+const LINK_ACCESS: Record<string, SharingSettingsChange> = {
   enable_link_access: { importable: true },
   disable_link_access: { importable: false, published: false },
   publish: { published: true },
@@ -73,7 +73,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
     },
     shareWith: (...args) => sharing.shareWith(...args),
   };
-  const ofOthers = <K extends ShownKind>(path: string, kind: K, items: () => ShownThings<K>): Sharable => ({
+  const ofOthers = <K extends ShareableItemKind>(path: string, kind: K, items: () => ShareableItems<K>): Sharable => ({
     path,
     kind,
     own: (caller, id) => items().changeable(caller, id),
@@ -151,12 +151,12 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
 
   for (const path of ['/api/datasets/:id/permissions', '/api/histories/:history/contents/:id/permissions']) {
     app.get(path, async (request) => {
-      const caller = requireCaller(request);
+      const caller = requireAuthenticated(request);
       const { view, record } = await readable(request, caller);
       return roleNames(accounts, view, sharing.permissions(caller, view, record));
     });
     app.put(path, async (request) => {
-      const caller = requireCaller(request);
+      const caller = requireAuthenticated(request);
       const { id, view } = await readable(request, caller);
       const body = parse(permissionsBody, request.body);
       const permissions = await sharing.setPermissions(
@@ -195,12 +195,12 @@ function permissionChange(
 type RoleNames = Record<'access_dataset_roles' | 'manage_dataset_roles' | 'modify_item_roles', string[][]>;
 
 function roleNames(accounts: ApiDeps['accounts'], view: AccountView, { access, manage }: Permissions): RoleNames {
-  const named = (ids: readonly string[]) => ids.map((id) => [nameOfRole(accounts, view, id), id]);
+  const named = (ids: readonly string[]) => ids.map((id) => [getRoleDisplayName(accounts, view, id), id]);
   return { access_dataset_roles: named(access), manage_dataset_roles: named(manage), modify_item_roles: [] };
 }
 
 /** Returns a role's display name. A private role shows its user's e-mail address only if `view` is that user's. */
-export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id: string): string {
+export function getRoleDisplayName(accounts: ApiDeps['accounts'], view: AccountView, id: string): string {
   return (
     accounts.roles.get(id, view.account)?.name ??
     view.get('role', id)?.name ??
@@ -227,8 +227,8 @@ async function findPeople(
   accounts: ApiDeps['accounts'],
   owner: string,
   named: readonly string[],
-): Promise<{ people: Person[]; problems: string[] }> {
-  const people = new Map<string, Person>();
+): Promise<{ people: ShareRecipient[]; problems: string[] }> {
+  const people = new Map<string, ShareRecipient>();
   const problems: string[] = [];
   for (const text of new Set(named.filter((one) => one !== ''))) {
     const found = await accounts.person(text);

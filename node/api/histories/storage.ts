@@ -2,20 +2,20 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
-import { type AccountView, lastChange } from '../../../protocol/account/records.js';
+import { type AccountView, getLastChangeTime } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { entityId, parse, whole } from '../http/validation.js';
-import { galaxyTime } from '../serializers/time.js';
+import { entityId, integerParam, parse } from '../http/validation.js';
+import { formatGalaxyTime } from '../serializers/time.js';
 
 type Item = components['schemas']['StoredItem'];
 type Uses = 'histories' | 'datasets';
 
 const listQuery = z.object({
-  offset: whole({ min: 0, max: 10_000_000 }).optional(),
-  limit: whole({ min: 1, max: 1000 }).optional(),
+  offset: integerParam({ min: 0, max: 10_000_000 }).optional(),
+  limit: integerParam({ min: 1, max: 1000 }).optional(),
   order: z.enum(['name-asc', 'name-dsc', 'size-asc', 'size-dsc', 'update_time-asc', 'update_time-dsc']).optional(),
 });
 const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
@@ -33,7 +33,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
       const { offset = 0, limit = 100, order = 'update_time-dsc' } = parse(listQuery, request.query);
       const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
       const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
-      const found = await new Slices(LISTING_TASK).sorted(await items(requireAccount(request).view), compare);
+      const found = await new EventLoopYielder(LISTING_TASK).sorted(await items(requireAccount(request).view), compare);
       return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
     });
     app.get(`/api/storage/${path}/summary`, async (request) => {
@@ -96,7 +96,7 @@ async function captureErrorMessage(act: () => Promise<unknown>): Promise<string 
 
 async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
   const items: Item[] = [];
-  await new Slices(LISTING_TASK).each(view.list('dataset'), (record) => {
+  await new EventLoopYielder(LISTING_TASK).each(view.list('dataset'), (record) => {
     if (!record.deleted || record.purged) return;
     const { size } = datasets.facts(view, record);
     items.push({
@@ -104,7 +104,7 @@ async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: Accoun
       name: record.name,
       type: 'dataset',
       size,
-      update_time: galaxyTime(lastChange(record)),
+      update_time: formatGalaxyTime(getLastChangeTime(record)),
     });
   });
   return items;
@@ -122,6 +122,6 @@ async function storedHistories(
     name: record.name,
     type: 'history',
     size: histories.stats(view, record).size,
-    update_time: galaxyTime(lastChange(record)),
+    update_time: formatGalaxyTime(getLastChangeTime(record)),
   }));
 }

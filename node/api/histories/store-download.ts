@@ -6,16 +6,16 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import type { ExportOptions, StoreMember } from '../../data/model-store/export.js';
+import type { ExportOptions, ModelStoreMember } from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
-import { Crate, type CrateRoot, type DescribeDataset } from '../../data/model-store/ro-crate.js';
-import { coalesce } from '../../formats/archives/coalesce.js';
-import { type TarMember, tarLength, tarOf } from '../../formats/archives/tar.js';
-import { zipOf } from '../../formats/archives/zip-writer.js';
-import { attachment, closedSignal } from '../datasets/display.js';
+import { type CrateDatasetDescriber, type CrateRoot, RoCrateBuilder } from '../../data/model-store/ro-crate.js';
+import { coalesceChunks } from '../../formats/archives/coalesce.js';
+import { computeTarLength, streamTarArchive, type TarMember } from '../../formats/archives/tar.js';
+import { streamZipArchive } from '../../formats/archives/zip-writer.js';
+import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';
-import { shareOf } from '../http/request-share.js';
-import { flag, parse } from '../http/validation.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { booleanParam, parse } from '../http/validation.js';
 
 /** Maps Galaxy's export format names to archive formats. */
 export const ARCHIVE_FORMATS = {
@@ -25,13 +25,13 @@ export const ARCHIVE_FORMATS = {
   'rocrate.zip': 'zip',
 } as const satisfies Record<string, ArchiveFormat>;
 
-export const storeChoices = z.object({
-  include_files: flag.nullish(),
-  include_deleted: flag.nullish(),
-  include_hidden: flag.nullish(),
+export const exportOptionsSchema = z.object({
+  include_files: booleanParam.nullish(),
+  include_deleted: booleanParam.nullish(),
+  include_hidden: booleanParam.nullish(),
 });
 
-export function exportOptions(input: z.output<typeof storeChoices>): ExportOptions {
+export function toExportOptions(input: z.output<typeof exportOptionsSchema>): ExportOptions {
   return {
     includeFiles: input.include_files ?? true,
     includeDeleted: input.include_deleted ?? false,
@@ -39,38 +39,38 @@ export function exportOptions(input: z.output<typeof storeChoices>): ExportOptio
   };
 }
 
-const archiveBody = storeChoices.extend({
+const archiveBody = exportOptionsSchema.extend({
   model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip']).nullish(),
 });
 
 /** Parses the format and options from a request to prepare an export archive. */
-export function archiveAsked(body: unknown): ExportOptions & { format: ArchiveFormat } {
+export function parseArchiveRequest(body: unknown): ExportOptions & { format: ArchiveFormat } {
   const input = parse(archiveBody, body ?? {});
-  return { format: ARCHIVE_FORMATS[input.model_store_format ?? 'tar.gz'], ...exportOptions(input) };
+  return { format: ARCHIVE_FORMATS[input.model_store_format ?? 'tar.gz'], ...toExportOptions(input) };
 }
 
 /**
  * Rejects an export to a file source, because all file sources are read-only.
  * @throws `histories/not-writable`
  */
-export function refuseWriting(body: unknown): never {
+export function rejectFileSourceExport(body: unknown): never {
   const { target_uri: place } = parse(z.object({ target_uri: z.string().min(1).max(4096) }), body);
   throw historyErrors('not-writable', { place });
 }
 
 /** Builds the response for a prepared download. Clients poll `storage_request_id`; the task is marked as ignored. */
-export function prepared(id: string): components['schemas']['AsyncFile'] {
+export function toPreparedDownload(id: string): components['schemas']['AsyncFile'] {
   return { storage_request_id: id, task: { id, ignored: true, name: null, queue: null } };
 }
 
 const SMALL_HISTORY_ITEMS = 1000;
 
 /** Reserves an export slot for a large history, because an archive's item lists stay in memory until they are sent. */
-export async function reserveExport({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
-  if (view.nextHid(history) > SMALL_HISTORY_ITEMS) await shareOf(request).reserve('export');
+export async function reserveExportSlot({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
+  if (view.nextHid(history) > SMALL_HISTORY_ITEMS) await getCallerFairShare(request).reserve('export');
 }
 
-export function crateRoot(
+export function buildRoCrateRoot(
   { clock }: Pick<ApiDeps, 'clock'>,
   view: AccountView,
   input: Pick<CrateRoot, 'name' | 'description' | 'license'>,
@@ -79,10 +79,10 @@ export function crateRoot(
   return { ...input, published: new Date(clock.now()).toISOString(), owner };
 }
 
-export function datasetDescriber(
+export function createDatasetDescriber(
   { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
   view: AccountView,
-): DescribeDataset {
+): CrateDatasetDescriber {
   return (id) => {
     const { record, extension } = datasets.get(view, id);
     return { name: record.name, mimetype: datatypes.get(extension)?.mimetype ?? 'application/octet-stream' };
@@ -94,21 +94,25 @@ export function sendArchive(
   deps: Pick<ApiDeps, 'datasets' | 'datatypes' | 'clock'>,
   reply: FastifyReply,
   view: AccountView,
-  input: { name: string; description: string; format: ArchiveFormat; members: readonly StoreMember[] },
+  input: { name: string; description: string; format: ArchiveFormat; members: readonly ModelStoreMember[] },
 ): unknown {
   const { name, description, format, members } = input;
-  if (format !== 'zip') return sendStore(deps, reply, view, { name, format, members });
-  const crate = new Crate(crateRoot(deps, view, { name, description }), members, datasetDescriber(deps, view));
-  return sendStore(deps, reply, view, { name, format, members: [crate.member(), ...members] });
+  if (format !== 'zip') return sendModelStore(deps, reply, view, { name, format, members });
+  const crate = new RoCrateBuilder(
+    buildRoCrateRoot(deps, view, { name, description }),
+    members,
+    createDatasetDescriber(deps, view),
+  );
+  return sendModelStore(deps, reply, view, { name, format, members: [crate.member(), ...members] });
 }
 
-export function sendStore(
+export function sendModelStore(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
-  { name, format, members }: { name: string; format: ArchiveFormat; members: readonly StoreMember[] },
+  { name, format, members }: { name: string; format: ArchiveFormat; members: readonly ModelStoreMember[] },
 ): unknown {
-  const signal = closedSignal(reply);
+  const signal = createDisconnectSignal(reply);
   const reach = datasets.fetchAhead(
     members.map((member) => ({ ...member, view })),
     signal,
@@ -127,12 +131,12 @@ export function sendStore(
   );
   const isZip = format === 'zip';
   reply.type(isZip ? 'application/zip' : format === 'tar' ? 'application/x-tar' : 'application/gzip');
-  reply.header('content-disposition', attachment(`${name}.${isZip ? 'rocrate.zip' : format}`));
+  reply.header('content-disposition', formatContentDisposition(`${name}.${isZip ? 'rocrate.zip' : format}`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
-  if (isZip) return reply.send(Readable.from(coalesce(zipOf(opened)), { objectMode: false }));
-  const tar = Readable.from(coalesce(tarOf(opened)), { objectMode: false });
+  if (isZip) return reply.send(Readable.from(coalesceChunks(streamZipArchive(opened)), { objectMode: false }));
+  const tar = Readable.from(coalesceChunks(streamTarArchive(opened)), { objectMode: false });
   // Send Content-Length so that truncation is detected: Caddy 2.6 hides it otherwise, and tar readers may not notice.
-  if (format === 'tar') return reply.header('content-length', tarLength(opened)).send(tar);
+  if (format === 'tar') return reply.header('content-length', computeTarLength(opened)).send(tar);
   const gzip = createGzip({ level: 1 });
   // Abort the download if a file cannot be read, so that the client sees a truncated archive.
   tar.on('error', (error) => gzip.destroy(error));

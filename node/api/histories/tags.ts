@@ -2,12 +2,12 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { tagText } from '../../data/datasets/tag-text.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { requireAccount } from '../http/auth.js';
 import type { Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { TAGS_MAX, tagTexts } from '../http/tag-texts.js';
+import { requestTagsSchema, TAGS_MAX } from '../http/tag-texts.js';
 import { entityId, entityIdParam, parse } from '../http/validation.js';
 
 type Tag = components['schemas']['ItemTagsResponse'];
@@ -35,7 +35,7 @@ const allBody = z.object({
     'StoredWorkflow',
   ]),
   item_id: entityId,
-  item_tags: tagTexts.nullish(),
+  item_tags: requestTagsSchema.nullish(),
 });
 
 export const tagRoutes: Routes<Uses> = (app, deps) => {
@@ -87,7 +87,7 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
           const item = await find(request);
           const { tag: name } = parse(tagParams, request.params);
           const value = parse(valueBody, request.body)?.value;
-          const tag = tagText(value ? `${name}:${value}` : name);
+          const tag = normalizeTag(value ? `${name}:${value}` : name);
           await item.change((tags) => {
             const others = tags.filter((one) => nameOf(one) !== nameOf(tag));
             if (others.length < TAGS_MAX) return [...others, tag];
@@ -136,5 +136,5 @@ function requireTag({ tags }: Tagged, request: FastifyRequest): string {
 function serializeTag({ id, model }: Tagged, tag: string): Tag {
   const name = nameOf(tag);
   const value = tag.slice(name.length + 1);
-  return { model_class: model, id: derivedId(id, `tag ${name}`), user_tname: name, user_value: value || null };
+  return { model_class: model, id: deriveEntityId(id, `tag ${name}`), user_tname: name, user_value: value || null };
 }

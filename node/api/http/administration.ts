@@ -1,6 +1,6 @@
 /**
  * Identifies the administration requests that a node serves even if the administrator's home is another node. The
- * administrator's own work still goes to the home node. See docs/decisions/079-administrators.md.
+ * administrator's own work still goes to the home node. See docs/design/decisions/079-administrators.md.
  */
 import type { FastifyRequest } from 'fastify';
 
@@ -40,7 +40,7 @@ export function isAdminPage(path: string | undefined): boolean {
 }
 
 /** Whether the request came straight from the client, rather than being forwarded by a peer. */
-export function isDirect(request: FastifyRequest): boolean {
+export function isDirectRequest(request: FastifyRequest): boolean {
   return !('remotePeer' in request.raw.socket);
 }
 
@@ -50,13 +50,13 @@ const meantForHome = new WeakSet<FastifyRequest>();
  * Marks a request for routing to the account's home. Requests to the network's host name reach an arbitrary node, so
  * they must not administer it.
  */
-export function markForHome(request: FastifyRequest): void {
+export function markForHomeRouting(request: FastifyRequest): void {
   meantForHome.add(request);
 }
 
 /** Whether the request administers this node. Used only for routing, so trusting `Referer` grants no rights. */
-export function isAdministration(request: FastifyRequest): boolean {
-  if (!isDirect(request) || meantForHome.has(request)) return false;
+export function isAdministrationRequest(request: FastifyRequest): boolean {
+  if (!isDirectRequest(request) || meantForHome.has(request)) return false;
   const [path = ''] = request.url.split('?');
   const [, root, resource = ''] = path.split('/');
   if (root === 'api' && RESOURCES.has(resource)) return true;

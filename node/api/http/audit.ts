@@ -3,9 +3,9 @@
  * administrator that can change state or needs admin rights.
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { idsIn } from '../../accounts/audit-entries.js';
-import type { Actor, AuditLog } from '../../accounts/audit-log.js';
-import { hasEffects } from './auth.js';
+import { extractEntityIds } from '../../accounts/audit-entries.js';
+import type { AuditActor, AuditLog } from '../../accounts/audit-log.js';
+import { isStateChangingRequest } from './auth.js';
 
 /** Busy routes that change no permissions, and so skip actor tracking, which slows every promise (see effects.ts). */
 const UNTRACKED = /^\/api\/(tools|upload)(\/|$)/;
@@ -16,7 +16,8 @@ const IDS_MAX = 100;
 export function installAudit(app: FastifyInstance, audit: AuditLog): void {
   app.addHook('preHandler', (request, { raw }, done) => {
     // A destroyed response emits no further `close`.
-    if (!hasEffects(request) || UNTRACKED.test(request.routeOptions.url ?? '') || raw.destroyed) return done();
+    if (!isStateChangingRequest(request) || UNTRACKED.test(request.routeOptions.url ?? '') || raw.destroyed)
+      return done();
     audit.withActor(actorOf(request), (end) => {
       raw.once('close', end);
       done();
@@ -28,7 +29,7 @@ export function installAudit(app: FastifyInstance, audit: AuditLog): void {
     const { caller, method, routeOptions } = request;
     if (caller?.admin !== true && caller?.actingAdmin === undefined) return done();
     const isForAnother = caller.actingAdmin !== undefined;
-    const isChange = hasEffects(request);
+    const isChange = isStateChangingRequest(request);
     if (routeOptions.url !== undefined && (isChange || isForAnother || request.usesAdminRights)) {
       const event = {
         ...actorOf(request),
@@ -42,14 +43,14 @@ export function installAudit(app: FastifyInstance, audit: AuditLog): void {
   });
 }
 
-function actorOf({ caller }: FastifyRequest): Actor {
+function actorOf({ caller }: FastifyRequest): AuditActor {
   return { actor: (caller.actingAdmin ?? caller).account, via: caller.via };
 }
 
 function idsNamedBy({ params, query, body }: FastifyRequest): string[] {
   const named = [query, body].flatMap((fields) => {
     if (typeof fields !== 'object' || fields === null || Symbol.iterator in fields) return [];
-    return Object.entries(fields).flatMap(([name, value]) => (ID_PARAMETER.test(name) ? idsIn(value) : []));
+    return Object.entries(fields).flatMap(([name, value]) => (ID_PARAMETER.test(name) ? extractEntityIds(value) : []));
   });
-  return [...new Set([...idsIn(Object.values(params ?? {})), ...named])].slice(0, IDS_MAX);
+  return [...new Set([...extractEntityIds(Object.values(params ?? {})), ...named])].slice(0, IDS_MAX);
 }

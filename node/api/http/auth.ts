@@ -8,24 +8,29 @@
 import { createHash, hash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { type Cidr, clientAddress, clientOf, parseCidr } from '../../../protocol/runtime/addresses.js';
+import {
+  type Cidr,
+  getClientNetworkKey,
+  parseCidr,
+  resolveClientAddress,
+} from '../../../protocol/runtime/addresses.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
-import { tunnelPeerOf } from '../../../protocol/wire/http-proxy.js';
-import type { SignedIn } from '../../accounts/accounts.js';
-import type { WhenHere } from '../../accounts/auth/account-keys.js';
-import { type Session, VISITOR_LIFE_MS } from '../../accounts/auth/session.js';
-import { isAdministration, isDirect } from './administration.js';
+import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
+import type { SignInResult } from '../../accounts/accounts.js';
+import type { WaitForLocalAccount } from '../../accounts/auth/account-keys.js';
+import { ANONYMOUS_SESSION_LIFETIME_MS, type Session } from '../../accounts/auth/session.js';
+import { isAdministrationRequest, isDirectRequest } from './administration.js';
 import type { ApiDeps, Caller } from './context.js';
 import { apiErrors } from './errors.js';
-import { forgetMoves, goesInCircles, isPageLoad } from './moved.js';
+import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
 import { isWebClient } from './web-client.js';
 
 export const SESSION_COOKIE = 'galaxysession';
 /** Cookie with a random value from which the CSRF token is derived before sign-in. */
 const VISIT_COOKIE = 'galaxyvisit';
 /** Cookie that stores the sharing links that the browser has opened. */
-export const LINKS_COOKIE = 'galaxylinks';
+export const SHARING_LINKS_COOKIE = 'galaxylinks';
 
 const ANONYMOUS: Caller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -64,7 +69,7 @@ export interface AuthOptions {
   /** Returns additional origins that pass the CSRF check, such as the network's address. Called for each request. */
   origins?: () => readonly string[];
   /** Waits for an account that is moving to this node, and throws if its home is another node. */
-  whenHere?: WhenHere;
+  whenHere?: WaitForLocalAccount;
   /** The coordinator's PeerId, once this node belongs to a network. */
   coordinator?: () => string | undefined;
 }
@@ -79,37 +84,42 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
   app.decorateRequest('clientAddress', {
     getter(this: FastifyRequest) {
       if (proxies.texts !== deps.options.trustedProxies) proxies = parsed(deps.options.trustedProxies);
-      const address = addressOf(this, proxies.ranges);
-      const peer = tunnelPeerOf(this.raw);
+      const address = getRequestClientAddress(this, proxies.ranges);
+      const peer = getTunnelPeer(this.raw);
       if (peer === undefined || peer === (options.coordinator?.() ?? peer)) return address;
       // Throttle addresses reported by a member separately, so that a member cannot exhaust another client's allowance.
-      return `${clientOf(address)} via ${peer}`;
+      return `${getClientNetworkKey(address)} via ${peer}`;
     },
   });
   app.addHook('onRequest', async (request, reply) => {
     request.caller = ANONYMOUS;
     if (request.routeOptions.config?.public) return;
-    const key = keyOf(request);
+    const key = getRequestApiKey(request);
     const gate = { origins: options.origins, whenHere: allowRemoteAdmin(deps, request, options.whenHere) };
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, gate);
     else await callerBySession(deps, request, reply, gate);
     const { admin, account } = request.caller;
     if (admin && account !== undefined && !deps.accounts.isHome(account)) request.caller.isAway = true;
     if (request.caller !== ANONYMOUS) await deps.accounts.refreshRights(request.caller.account);
-    const links = deps.accounts.links.of(request.cookies[LINKS_COOKIE], scriptOf(request.caller));
+    const links = deps.accounts.links.of(request.cookies[SHARING_LINKS_COOKIE], scriptOf(request.caller));
     request.caller = { ...request.caller, request: request.id, ...(links ? { links } : {}) };
   });
 }
 
 /** Wraps `whenHere` so that an administrator with another home node is authenticated against a fresh log copy. */
-function allowRemoteAdmin({ accounts }: AuthDeps, request: FastifyRequest, whenHere?: WhenHere): WhenHere | undefined {
+function allowRemoteAdmin(
+  { accounts }: AuthDeps,
+  request: FastifyRequest,
+  whenHere?: WaitForLocalAccount,
+): WaitForLocalAccount | undefined {
   if (whenHere === undefined) return undefined;
   return async (account) => {
     try {
       await whenHere(account);
     } catch (error) {
-      if (!isDomainError(error, 'homes/moved') || !accounts.isAdmin(account) || !isAdministration(request)) throw error;
-      const key = keyOf(request);
+      if (!isDomainError(error, 'homes/moved') || !accounts.isAdmin(account) || !isAdministrationRequest(request))
+        throw error;
+      const key = getRequestApiKey(request);
       const [isRevoked] = await Promise.all([key && accounts.remote.isKeyRevoked(key), accounts.remote.view(account)]);
       if (isRevoked) throw apiErrors('bad-key');
     }
@@ -117,14 +127,16 @@ function allowRemoteAdmin({ accounts }: AuthDeps, request: FastifyRequest, whenH
 }
 
 /** Grants the caller access by id to a sharing link's target, until the browser closes or the user signs out. */
-export function rememberLink(
+export function rememberSharingLink(
   request: FastifyRequest,
   reply: FastifyReply,
   { accounts, options }: Pick<ApiDeps, 'accounts' | 'options'>,
   link: string,
 ): void {
   const sealed = accounts.links.add(request.caller.links, link, scriptOf(request.caller));
-  reply.header('cache-control', 'no-store').setCookie(LINKS_COOKIE, sealed, cookieOptions(request, options.publicUrl));
+  reply
+    .header('cache-control', 'no-store')
+    .setCookie(SHARING_LINKS_COOKIE, sealed, cookieOptions(request, options.publicUrl));
 }
 
 function scriptOf({ account, via }: Caller): string | undefined {
@@ -139,14 +151,14 @@ type Owner = Caller & { account: string; view: AccountView };
  */
 export function requireAccount(request: FastifyRequest): Owner {
   if (request.caller.via === 'visitor') throw apiErrors('sign-in-needed');
-  return requireHistory(request);
+  return requireAnyAccount(request);
 }
 
 /**
  * Returns the caller, who must have a registered or an anonymous account.
  * @throws `api/sign-in-needed`, `api/user-needed`
  */
-export function requireHistory(request: FastifyRequest): Owner {
+export function requireAnyAccount(request: FastifyRequest): Owner {
   const { account, view } = request.caller;
   if (account === undefined || view === undefined) {
     throw apiErrors(request.caller.via === 'master-key' ? 'user-needed' : 'sign-in-needed');
@@ -161,28 +173,28 @@ export function requireHistory(request: FastifyRequest): Owner {
 export function requireAdmin(request: FastifyRequest): Caller {
   request.usesAdminRights = request.caller.admin;
   if (request.caller.admin) return request.caller;
-  throw apiErrors(isNobody(request.caller) ? 'sign-in-needed' : 'admin-needed');
+  throw apiErrors(isAnonymousCaller(request.caller) ? 'sign-in-needed' : 'admin-needed');
 }
 
 /**
  * Returns the caller, who must be a signed-in user or use the master key.
  * @throws `api/sign-in-needed`
  */
-export function requireCaller(request: FastifyRequest): Caller {
-  if (isNobody(request.caller)) throw apiErrors('sign-in-needed');
+export function requireAuthenticated(request: FastifyRequest): Caller {
+  if (isAnonymousCaller(request.caller)) throw apiErrors('sign-in-needed');
   return request.caller;
 }
 
 /**
- * Like `requireCaller`, but also accepts an anonymous account.
+ * Like `requireAuthenticated`, but also accepts an anonymous account.
  * @throws `api/sign-in-needed`
  */
-export function requireSomebody(request: FastifyRequest): Caller {
-  return request.caller.via === 'visitor' ? request.caller : requireCaller(request);
+export function requireAccountOrMasterKey(request: FastifyRequest): Caller {
+  return request.caller.via === 'visitor' ? request.caller : requireAuthenticated(request);
 }
 
 /** Whether the request may change something. */
-export function hasEffects({ method, routeOptions }: FastifyRequest): boolean {
+export function isStateChangingRequest({ method, routeOptions }: FastifyRequest): boolean {
   return !SAFE_METHODS.has(method) || UNSAFE_GETS.has(routeOptions.url);
 }
 
@@ -190,25 +202,26 @@ export function hasEffects({ method, routeOptions }: FastifyRequest): boolean {
  * Checks that the caller's key or session was not revoked while the request waited.
  * @throws `api/bad-key`, `api/sign-in-needed`
  */
-export async function requireUnrevoked(
+export async function recheckCredentials(
   request: FastifyRequest,
   { accounts }: Pick<ApiDeps, 'accounts'>,
 ): Promise<void> {
   const { via, isAway, actingAdmin } = request.caller;
   const whenHere = isAway || actingAdmin ? async () => {} : undefined;
-  if (via === 'api-key' && !(await accounts.keys.accountOf(keyOf(request) ?? '', whenHere))) throw apiErrors('bad-key');
+  if (via === 'api-key' && !(await accounts.keys.accountOf(getRequestApiKey(request) ?? '', whenHere)))
+    throw apiErrors('bad-key');
   if (via === 'session' && !(await accounts.sessionOf(request.cookies[SESSION_COOKIE] ?? '', whenHere))) {
     throw apiErrors('sign-in-needed');
   }
 }
 
 /** Whether the caller is not signed in, with or without an anonymous account. */
-export function isNobody({ via }: Pick<Caller, 'via'>): boolean {
+export function isAnonymousCaller({ via }: Pick<Caller, 'via'>): boolean {
   return via === 'anonymous' || via === 'visitor';
 }
 
 /** Returns the CSRF token for pages to embed. Sets the visit cookie if the browser has neither it nor a session. */
-export function csrfTokenFor(
+export function getCsrfToken(
   request: FastifyRequest,
   reply: FastifyReply,
   random: Random,
@@ -232,11 +245,11 @@ export function hasCsrfToken(request: FastifyRequest, token: unknown): boolean {
 }
 
 /** Returns the client's IP address. For a tunnelled request, this is the address that the peer reports. */
-export function addressOf(request: FastifyRequest, trustedProxies: readonly Cidr[]): string {
+export function getRequestClientAddress(request: FastifyRequest, trustedProxies: readonly Cidr[]): string {
   const { remoteAddress: direct, remotePeer } = request.raw.socket as { remoteAddress?: string; remotePeer?: string };
   const forwarded = request.headers['x-forwarded-for'];
   // In the tunnel, the proxying peer sets X-Forwarded-For itself and discards any value from the client.
-  if (direct !== undefined && remotePeer === undefined) return clientAddress(direct, forwarded, trustedProxies);
+  if (direct !== undefined && remotePeer === undefined) return resolveClientAddress(direct, forwarded, trustedProxies);
   return (
     (typeof forwarded === 'string' ? forwarded.split(',')[0]?.trim().slice(0, 64) : undefined) || (direct ?? 'unknown')
   );
@@ -246,8 +259,13 @@ export function addressOf(request: FastifyRequest, trustedProxies: readonly Cidr
  * Checks the origin and CSRF token of a form that works without a session, such as sign-in and sign-up.
  * @throws `api/cross-site`
  */
-export function refuseForeignForm(request: FastifyRequest, deps: AuthDeps, options: AuthOptions, token: unknown): void {
-  refuseForeign(request, deps, options);
+export function rejectCrossSiteForm(
+  request: FastifyRequest,
+  deps: AuthDeps,
+  options: AuthOptions,
+  token: unknown,
+): void {
+  rejectCrossSiteRequest(request, deps, options);
   if (!hasCsrfToken(request, token)) throw apiErrors('cross-site');
 }
 
@@ -255,7 +273,7 @@ export function refuseForeignForm(request: FastifyRequest, deps: AuthDeps, optio
  * Rejects a cross-site request. Sign-in routes need this, or an attacker could sign a user in to the wrong account.
  * @throws `api/cross-site`
  */
-export function refuseForeign(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): void {
+export function rejectCrossSiteRequest(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): void {
   if (isCrossSite(request, deps, options)) throw apiErrors('cross-site');
 }
 
@@ -265,7 +283,9 @@ export function setSessionCookie(
   token: string,
   deps: Pick<ApiDeps, 'accounts' | 'options'>,
 ): void {
-  const lifetimeMs = deps.accounts.sessions.open(token)?.visitor ? VISITOR_LIFE_MS : deps.accounts.sessions.lifeMs;
+  const lifetimeMs = deps.accounts.sessions.open(token)?.visitor
+    ? ANONYMOUS_SESSION_LIFETIME_MS
+    : deps.accounts.sessions.lifeMs;
   reply.setCookie(SESSION_COOKIE, token, {
     ...cookieOptions(request, deps.options.publicUrl),
     maxAge: Math.floor(lifetimeMs / 1000),
@@ -276,17 +296,17 @@ export function setSessionCookie(
  * Completes a sign-in: moves any anonymous data to the account and sets the session cookie. A user with another home
  * node gets the session there instead; an administrator also gets one on this node.
  */
-export async function letIn(
+export async function completeSignIn(
   request: FastifyRequest,
   reply: FastifyReply,
-  { account, here }: Pick<SignedIn, 'account' | 'here'>,
+  { account, here }: Pick<SignInResult, 'account' | 'here'>,
   deps: Pick<ApiDeps, 'accounts' | 'options'>,
 ): Promise<void> {
   const { visitors, sessions } = deps.accounts;
   // Read the cookie directly, because public routes skip authentication.
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
-  const administers = deps.accounts.isAdmin(account) && isDirect(request);
+  const administers = deps.accounts.isAdmin(account) && isDirectRequest(request);
   // Refresh the log copy, so that the new session carries the account's latest revocation cutoff.
   if (administers && !here) await deps.accounts.remote.view(account);
   if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
@@ -296,7 +316,7 @@ export function clearSessionCookie(request: FastifyRequest, reply: FastifyReply,
   reply.clearCookie(SESSION_COOKIE, cookieOptions(request, publicUrl));
 }
 
-export function keyOf(request: FastifyRequest): string | undefined {
+export function getRequestApiKey(request: FastifyRequest): string | undefined {
   const { key: query } = request.query as Record<string, unknown>;
   // As in Galaxy, a key in the URL takes precedence over the header.
   const key = query === undefined || query === '' ? request.headers['x-api-key'] : query;
@@ -350,7 +370,7 @@ async function callerBySession(
   if (token === undefined || token === '') return startAnonymousSession(deps, request, reply);
   const known = await deps.accounts.sessionOf(token, options.whenHere).catch((error: unknown) => {
     // A redirect loop means that the network's address does not recognise the user, so force a new sign-in.
-    if (isDomainError(error, 'homes/moved') && goesInCircles(request)) return undefined;
+    if (isDomainError(error, 'homes/moved') && isRedirectLoop(request)) return undefined;
     throw error;
   });
   const isActing = known?.session.actor !== undefined;
@@ -359,10 +379,10 @@ async function callerBySession(
     // A page's poll may be answered after a sign-up or password change has set a new cookie, and must not replace it.
     if (isWebClient(request) && !isPageLoad(request)) return;
     clearSessionCookie(request, reply, deps.options.publicUrl);
-    forgetMoves(request, reply, cookieOptions(request, deps.options.publicUrl));
+    clearRedirectCounter(request, reply, cookieOptions(request, deps.options.publicUrl));
     return startAnonymousSession(deps, request, reply);
   }
-  if (hasEffects(request) && isCrossSite(request, deps, options)) throw apiErrors('cross-site');
+  if (isStateChangingRequest(request) && isCrossSite(request, deps, options)) throw apiErrors('cross-site');
   const { session, view } = found;
   request.session = session;
   const { sessions } = deps.accounts;
@@ -436,11 +456,11 @@ function isCrossSite(request: FastifyRequest, deps: AuthDeps, options: AuthOptio
 }
 
 export function cookieOptions(request: FastifyRequest, publicUrl: string | null) {
-  return { path: '/', httpOnly: true, sameSite: 'lax' as const, secure: isSecure(request, publicUrl) };
+  return { path: '/', httpOnly: true, sameSite: 'lax' as const, secure: isHttpsRequest(request, publicUrl) };
 }
 
 /** Whether the client used HTTPS. Decided per request, because a Secure cookie is never returned over plain HTTP. */
-export function isSecure(request: FastifyRequest, publicUrl: string | null): boolean {
+export function isHttpsRequest(request: FastifyRequest, publicUrl: string | null): boolean {
   const forwarded = request.headers['x-forwarded-proto'];
   if (typeof forwarded === 'string') return forwarded.split(',')[0]?.trim() === 'https';
   if (publicUrl === null) return false;

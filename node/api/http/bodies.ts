@@ -5,10 +5,10 @@ import multipart from '@fastify/multipart';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { checkJsonText, checkJsonValue } from '../../../protocol/runtime/input/json.js';
-import type { Budget } from '../../../protocol/runtime/input/limits.js';
-import { KEPT_BYTES } from '../../../protocol/wire/sent-body.js';
-import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, fieldsLimit } from './errors.js';
-import { bodyBudget, shareOf } from './request-share.js';
+import type { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { DEFAULT_REPLAY_BUFFER_LIMITS } from '../../../protocol/wire/replayable-body.js';
+import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, formatTooManyFields } from './errors.js';
+import { createBodyParseBudget, getCallerFairShare } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
 /** Size above which a request body needs one of the caller's limited slots for large requests. */
@@ -17,11 +17,11 @@ const SMALL_BODY_BYTES = 64 * 1024;
 const bufferedBodies = new WeakMap<FastifyRequest, string>();
 
 /** Returns the buffered text of a small JSON or form body, for forwarding if the account moves mid-request. */
-export function keptBodyOf(request: FastifyRequest): string | undefined {
+export function getBufferedBody(request: FastifyRequest): string | undefined {
   return bufferedBodies.get(request);
 }
 
-export async function installBodies(app: FastifyInstance, fileBytesMax: number): Promise<void> {
+export async function installBodyParsers(app: FastifyInstance, fileBytesMax: number): Promise<void> {
   // `readForm` takes every part as a stream and applies the limits in force.
   await app.register(multipart, { limits: { parts: 4 * FORM_PARTS_MAX, fileSize: fileBytesMax } });
   app.removeContentTypeParser(['application/json', 'text/plain']);
@@ -30,7 +30,7 @@ export async function installBodies(app: FastifyInstance, fileBytesMax: number):
       const reader = new BodyReader(request);
       reader.budget.check('bytes', Number(request.headers['content-length'] ?? 0));
       const text = await reader.text(payload);
-      if (text.length <= KEPT_BYTES.eachMax) bufferedBodies.set(request, text);
+      if (text.length <= DEFAULT_REPLAY_BUFFER_LIMITS.eachMax) bufferedBodies.set(request, text);
       return decode(text, reader);
     });
   // Galaxy's clients often send the JSON type without a body.
@@ -49,16 +49,16 @@ export async function installBodies(app: FastifyInstance, fileBytesMax: number):
 
 /** Reads a request's body, or the text fields of its multipart form, within the caller's size limits. */
 export class BodyReader {
-  readonly budget: Budget;
+  readonly budget: InputBudget;
   private bytes = 0;
 
   constructor(private readonly request: FastifyRequest) {
-    this.budget = bodyBudget(request);
+    this.budget = createBodyParseBudget(request);
   }
 
   /** Reads the stream as UTF-8, then waits for the fair scheduler to admit the caller. */
   async text(stream: Readable): Promise<string> {
-    const share = shareOf(this.request);
+    const share = getCallerFairShare(this.request);
     const chunks: Buffer[] = [];
     try {
       // Do not destroy the stream, which would close the connection before the error response is sent.
@@ -87,9 +87,9 @@ export class BodyReader {
   }
 }
 
-function formFields(text: string, budget: Budget): Record<string, unknown> {
+function formFields(text: string, budget: InputBudget): Record<string, unknown> {
   if (text.split('&', FORM_FIELDS_MAX + 1).length > FORM_FIELDS_MAX) {
-    throw apiErrors('too-large', { limit: fieldsLimit(FORM_FIELDS_MAX) });
+    throw apiErrors('too-large', { limit: formatTooManyFields(FORM_FIELDS_MAX) });
   }
   const fields = parse(withSpaces(text), '&', '=', { maxKeys: FORM_FIELDS_MAX });
   checkJsonValue(fields, budget);

@@ -1,12 +1,15 @@
 /** Delays each response until the log entries that its request wrote are replicated to a second holder. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { SecondHolder } from '../../network/replication/second-holder.js';
-import { hasEffects } from './auth.js';
+import type { WriteConfirmationWaiter } from '../../network/replication/second-holder.js';
+import { isStateChangingRequest } from './auth.js';
 
 /**
  * Delays responses until their writes are replicated. Call before `installAuth`, which may create an anonymous account.
  */
-export function installConfirmedWrites(app: FastifyInstance, secondHolder: Pick<SecondHolder, 'mark' | 'wait'>): void {
+export function installWaitForReplication(
+  app: FastifyInstance,
+  secondHolder: Pick<WriteConfirmationWaiter, 'mark' | 'wait'>,
+): void {
   const marks = new WeakMap<FastifyRequest, number>();
   const held = new WeakSet<FastifyRequest>();
   app.addHook('onRequest', (request, _reply, done) => {
@@ -17,7 +20,7 @@ export function installConfirmedWrites(app: FastifyInstance, secondHolder: Pick<
     // Fastify sends an empty second response if a handler returns nothing while its first one is held back.
     if (held.has(request)) return;
     const mark = marks.get(request);
-    const isRead = !hasEffects(request);
+    const isRead = !isStateChangingRequest(request);
     // Static files and health checks never wait. Public sign-in routes do, and are recognised by their redirect.
     const isStatic = isRead && request.routeOptions.config?.public && !reply.hasHeader('location');
     if (mark === undefined || isStatic || reply.statusCode >= 400) return done();

@@ -4,7 +4,7 @@
  */
 
 import type { FastifyInstance } from 'fastify';
-import type { Need } from '../../../protocol/account/needs.js';
+import type { RunRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -13,19 +13,19 @@ import type { Random } from '../../../protocol/runtime/random.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import type { EmailVerification } from '../../accounts/admission/email-verification.js';
 import type { AuditLog } from '../../accounts/audit-log.js';
-import type { Identities } from '../../accounts/auth/identities.js';
+import type { LinkedIdentities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
-import type { PasswordLinks } from '../../accounts/auth/password-links.js';
+import type { PasswordResetLinks } from '../../accounts/auth/password-links.js';
 import type { Mail } from '../../accounts/mail/mail.js';
 import type { Broadcasts } from '../../accounts/notifications/broadcasts.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
-import type { Entrance } from '../../accounts/openid/entrance.js';
+import type { OpenIdSignIn } from '../../accounts/openid/sign-in.js';
 import type { Collections } from '../../data/collections/collections.js';
 import type { Checksums } from '../../data/datasets/checksums.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import type { GenomeBuilds } from '../../data/datasets/genome-builds.js';
 import type { Histories } from '../../data/histories/histories.js';
-import type { Landings } from '../../data/landings/landings.js';
+import type { LandingRequests } from '../../data/landings/landings.js';
 import type { Libraries } from '../../data/libraries/libraries.js';
 import type { Pages } from '../../data/pages/pages.js';
 import type { Tours } from '../../data/tours/tours.js';
@@ -35,18 +35,18 @@ import type { Visualizations } from '../../data/visualizations/visualizations.js
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
 import type { JobService } from '../../jobs/job.js';
-import type { JobNotices } from '../../jobs/notices.js';
+import type { JobEmailNotifier } from '../../jobs/notices.js';
 import type { ToolRequests } from '../../jobs/submit/tool-requests.js';
 import type { NodeOptions } from '../../options.js';
-import type { UserCopies } from '../../status/user-copies.js';
+import type { DataLocationDescriber } from '../../status/user-copies.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { ShedService } from '../../toolbox/shed/shed-service.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DynamicTools } from '../../toolbox/user-tool/dynamic-tools.js';
 import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
-import type { WorkflowNeeds } from '../../workflows/invocations/needs.js';
-import type { Scheduler } from '../../workflows/invocations/scheduler.js';
+import type { WorkflowRequirements } from '../../workflows/invocations/requirements.js';
+import type { InvocationScheduler } from '../../workflows/invocations/scheduler.js';
 import type { Workflows } from '../../workflows/workflows.js';
 
 export interface ApiDeps {
@@ -57,26 +57,26 @@ export interface ApiDeps {
   /** Returns the configured base URL for external links, such as in e-mail. Never derived from a request. */
   siteUrl: () => string;
   /** Returns a hosted account to its own node if only that node has the needed tools; see seek-tools.ts. */
-  seekTools?: (account: string, needs: readonly Need[]) => Promise<void>;
+  seekTools?: (account: string, needs: readonly RunRequirement[]) => Promise<void>;
   /** Returns the names of the other online nodes that have all the tools and data in `needs`. */
-  namesOfNodesWith?: (needs: readonly Need[], signal: AbortSignal) => Promise<string[]>;
+  namesOfNodesWith?: (needs: readonly RunRequirement[], signal: AbortSignal) => Promise<string[]>;
   /** Name and PeerId of this node, sent in the `X-Galaxy-Node` header of every response. */
   identity: { name: string; peerId: string };
   accounts: Accounts;
   audit?: AuditLog | undefined;
-  passwords: PasswordLinks;
+  passwords: PasswordResetLinks;
   verification?: EmailVerification | undefined;
   impersonations: Impersonations;
-  identities: Identities;
+  identities: LinkedIdentities;
   /** Handles sign-in through OpenID Connect providers. */
-  entrance: Entrance;
+  entrance: OpenIdSignIn;
   notifications: Notifications;
   broadcasts: Broadcasts;
   mail: Pick<Mail, 'isOn' | 'send'>;
   histories: Histories;
   datasets: Datasets;
   checksums: Checksums;
-  userCopies?: Pick<UserCopies, 'storage'> | undefined;
+  userCopies?: Pick<DataLocationDescriber, 'storage'> | undefined;
   collections: Collections;
   uploads: Uploads;
   datatypes: Datatypes;
@@ -91,11 +91,11 @@ export interface ApiDeps {
   /** The interactive tools service. Undefined if interactive tools are disabled. */
   interactive?: InteractiveTools | undefined;
   toolRequests: ToolRequests;
-  landings: Landings;
+  landings: LandingRequests;
   invocations: Invocations;
-  workflowNeeds?: Pick<WorkflowNeeds, 'pin'>;
-  scheduler?: Pick<Scheduler, 'whyWaiting'>;
-  notices: Pick<JobNotices, 'ask'>;
+  workflowNeeds?: Pick<WorkflowRequirements, 'pin'>;
+  scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
+  notices: Pick<JobEmailNotifier, 'ask'>;
   pages: Pages;
   workflows: Workflows;
   libraries: Libraries;

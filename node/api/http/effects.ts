@@ -7,7 +7,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { isSafe } from '../../../protocol/wire/http-proxy.js';
+import { isSafeToRetryRequest } from '../../../protocol/wire/http-proxy.js';
 
 interface EffectState {
   any: boolean;
@@ -16,7 +16,7 @@ interface EffectState {
 /** State for an untracked request, which is assumed to have had effects. */
 const UNKNOWN: EffectState = { any: true };
 
-export class RequestEffects {
+export class RequestEffectTracker {
   private readonly current = new AsyncLocalStorage<EffectState>();
   private readonly requests = new WeakMap<FastifyRequest, EffectState>();
   private trackedCount = 0;
@@ -26,7 +26,7 @@ export class RequestEffects {
   /** Runs `handle`, which must contain all of the request's work, and tracks whether it changes anything. */
   follow(request: FastifyRequest, { raw }: Pick<FastifyReply, 'raw'>, handle: () => void): void {
     // Skip tracking if the client has disconnected, because no `close` event would follow.
-    if (isSafe(request) || !this.isInNetwork() || raw.destroyed) {
+    if (isSafeToRetryRequest(request) || !this.isInNetwork() || raw.destroyed) {
       this.requests.set(request, UNKNOWN);
       handle();
       return;

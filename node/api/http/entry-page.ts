@@ -1,7 +1,7 @@
 /** Renders the small status page shown when a redirect between nodes has to wait or has failed. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
-export interface EntryPage {
+export interface InterstitialPage {
   title: string;
   /** The paragraphs of the page. */
   text: readonly string[];
@@ -12,7 +12,7 @@ export interface EntryPage {
   request?: string;
 }
 
-export function entryPage({ title, text, link, retrySeconds, request }: EntryPage): string {
+export function renderInterstitialPage({ title, text, link, retrySeconds, request }: InterstitialPage): string {
   const url = escapeHtml(link.url);
   const id = request === undefined ? '' : `\n<p><small>Request id: ${escapeHtml(request)}</small></p>`;
   // Prefer a script to a meta refresh, because only a script preserves the URL fragment that follow.js set.

@@ -11,13 +11,13 @@ import {
 } from '../../../protocol/runtime/errors.js';
 import { API_BODY_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
-export const FILE_LIMIT = 'a file exceeds the size limit set by the option uploads.sizeMaxBytes';
+export const FILE_TOO_LARGE_REASON = 'a file exceeds the size limit set by the option uploads.sizeMaxBytes';
 export const FORM_FIELDS_MAX = 5000;
 /** Maximum number of fields, and separately of files, in a multipart form. */
 export const FORM_PARTS_MAX = 1000;
-export const FILES_LIMIT = `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`;
+export const TOO_MANY_FILES_REASON = `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`;
 
-export function fieldsLimit(max: number): string {
+export function formatTooManyFields(max: number): string {
   return `a form has too many fields (at most ${max}); send fewer, or send JSON`;
 }
 
@@ -106,7 +106,7 @@ export const apiErrors = defineErrors('api', {
  * Returns the result of a lookup by id.
  * @throws `api/not-found` if it is undefined
  */
-export function existing<T>(found: T | undefined, what: string, id: string): T {
+export function requireFound<T>(found: T | undefined, what: string, id: string): T {
   if (found === undefined) throw apiErrors('not-found', { what, id });
   return found;
 }
@@ -119,7 +119,7 @@ export function requireDeleted(what: string, item: { name: string; deleted: bool
   if (!item.deleted) throw apiErrors('not-deleted', { what, name: item.name, done });
 }
 
-export interface ErrorAnswer {
+export interface GalaxyErrorResponse {
   status: number;
   body: { err_msg: string; err_code: number; validation_errors?: unknown };
   /** Value of the `Retry-After` header, in seconds. */
@@ -167,11 +167,11 @@ const BODY_LIMIT = `the body is limited to ${API_BODY_BYTES_MAX / 2 ** 20} MiB; 
 /** Maps the client-error codes of Fastify and its plugins to API errors. */
 const FASTIFY: Record<string, () => DomainError> = {
   FST_ERR_CTP_BODY_TOO_LARGE: () => apiErrors('too-large', { limit: BODY_LIMIT }),
-  FST_REQ_FILE_TOO_LARGE: () => apiErrors('too-large', { limit: FILE_LIMIT }),
+  FST_REQ_FILE_TOO_LARGE: () => apiErrors('too-large', { limit: FILE_TOO_LARGE_REASON }),
   FST_PARTS_LIMIT: () => apiErrors('too-large', { limit: 'a form has too many parts' }),
 };
 
-export function answerOf(error: unknown): ErrorAnswer {
+export function toGalaxyErrorResponse(error: unknown): GalaxyErrorResponse {
   if (isDomainError(error)) {
     const galaxy = GALAXY[error.kind];
     const { status, code } = BY_CODE[error.code] ?? galaxy;
@@ -185,16 +185,18 @@ export function answerOf(error: unknown): ErrorAnswer {
   }
   const { code, statusCode, message } = error as { code?: string; statusCode?: number; message?: string };
   const known = code === undefined ? undefined : FASTIFY[code];
-  if (known) return answerOf(known());
+  if (known) return toGalaxyErrorResponse(known());
   if (statusCode !== undefined && statusCode >= 400 && statusCode < 500) {
-    if (statusCode === 413) return answerOf(apiErrors('too-large', { limit: BODY_LIMIT }));
-    return answerOf(apiErrors('malformed-body', { reason: (message ?? 'not readable').replace(/\.+$/, '') }));
+    if (statusCode === 413) return toGalaxyErrorResponse(apiErrors('too-large', { limit: BODY_LIMIT }));
+    return toGalaxyErrorResponse(
+      apiErrors('malformed-body', { reason: (message ?? 'not readable').replace(/\.+$/, '') }),
+    );
   }
   return { status: 500, body: { err_msg: INTERNAL, err_code: 500001 }, internal: true };
 }
 
 /** Builds a Galaxy error body from a status and message chosen by another protocol, such as TUS or HTTP ranges. */
-export function refusalBody(status: number, text: string): ErrorAnswer['body'] {
+export function toGalaxyErrorBody(status: number, text: string): GalaxyErrorResponse['body'] {
   const known = Object.values(GALAXY).find((one) => one.status === status);
   return { err_msg: text.trim() || INTERNAL, err_code: known?.code ?? status * 1000 + 1 };
 }

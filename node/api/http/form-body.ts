@@ -7,8 +7,8 @@ import type { FastifyRequest } from 'fastify';
 import { checkJsonValue, parseUserJson } from '../../../protocol/runtime/input/json.js';
 import type { UploadedFile, Uploads } from '../../data/uploads/uploads.js';
 import { BodyReader } from './bodies.js';
-import { apiErrors, FILES_LIMIT, FORM_PARTS_MAX, fieldsLimit } from './errors.js';
-import { shareOf } from './request-share.js';
+import { apiErrors, FORM_PARTS_MAX, formatTooManyFields, TOO_MANY_FILES_REASON } from './errors.js';
+import { getCallerFairShare } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
 export interface FormBody {
@@ -46,22 +46,22 @@ export async function readForm(
     for await (const part of request.files(ALL_PARTS_AS_STREAMS)) {
       const { fieldname: name, filename, mimetype } = part;
       if (filename !== undefined || mimetype === 'application/octet-stream') {
-        if (++count.files > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: FILES_LIMIT });
+        if (++count.files > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: TOO_MANY_FILES_REASON });
         const file = await uploads.receive(filename ?? '', part.file);
         const key = fileKey(name, count.files - 1);
         await files.get(key)?.release();
         files.set(key, file);
         continue;
       }
-      if (++count.fields > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: fieldsLimit(FORM_PARTS_MAX) });
+      if (++count.fields > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: formatTooManyFields(FORM_PARTS_MAX) });
       const text = await reader.text(part.file);
       const isJson = mimetype.startsWith('application/json');
       if (!isJson) checkJsonValue({ [name]: text }, reader.budget);
       fields[name] = isJson ? await reader.json(text) : text;
     }
-    await shareOf(request).turn();
+    await getCallerFairShare(request).turn();
   } catch (error) {
-    await releaseAll(files.values());
+    await releaseUploadedFiles(files.values());
     throw isBrokenForm(error) ? apiErrors('malformed-body', { reason: error.message }) : error;
   }
   return { fields, files };
@@ -72,12 +72,12 @@ function isBrokenForm(error: unknown): error is Error {
   return error instanceof Error && /^Multipart: |^Unsupported content type|end of multipart data$/.test(error.message);
 }
 
-export async function releaseAll(files: Iterable<UploadedFile>): Promise<void> {
+export async function releaseUploadedFiles(files: Iterable<UploadedFile>): Promise<void> {
   for (const file of files) await file.release().catch(() => undefined);
 }
 
 /** Parses a form field that contains a JSON object or array. Other values are returned unchanged. */
-export function jsonField(value: unknown, name: string): unknown {
+export function parseJsonField(value: unknown, name: string): unknown {
   if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
   const parsed = parseUserJson(value, name.slice(0, 100), JSON_DEPTH_MAX);
   if (parsed === undefined) throw apiErrors('bad-parameter', { parameter: name, reason: 'is not valid JSON' });

@@ -1,10 +1,10 @@
 /** Helpers for server-rendered form pages, which the web client shows in a frame. */
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
-import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
+import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
-export function formPage(title: string, content: string): string {
+export function renderFormPage(title: string, content: string): string {
   return `<!DOCTYPE html>
 <html lang="en">
 <head><meta charset="utf-8"><title>${escapeHtml(title)}</title>
@@ -19,13 +19,13 @@ ${content}</main>
 
 export function sendFormPage(reply: FastifyReply, page: string): FastifyReply {
   reply.header(
-    POLICY_HEADER,
-    contentPolicy({ 'default-src': "'none'", 'script-src': "'none'", 'style-src': "'self'" }),
+    CSP_HEADER,
+    buildContentSecurityPolicy({ 'default-src': "'none'", 'script-src': "'none'", 'style-src': "'self'" }),
   );
   return reply.type('text/html; charset=utf-8').header('cache-control', 'no-store').send(page);
 }
 
 /** Builds an array schema for a repeatable form field, which arrives as a plain value if it occurs only once. */
-export function several<S extends z.ZodType>(one: S, max: number) {
+export function repeatedFieldSchema<S extends z.ZodType>(one: S, max: number) {
   return z.preprocess((value) => (value === undefined ? [] : [value].flat()), z.array(one).max(max));
 }

@@ -10,10 +10,10 @@
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { issueReturnUrlToken, SIGN_IN_HAND_OFF_PATH } from '../../../protocol/trust/return-url.js';
 import { TOKEN_CHARS_MAX } from '../../../protocol/trust/signed.js';
-import { HAND_OFF_PATH, issueWayBack } from '../../../protocol/trust/way-back.js';
 import { cookieOptions } from './auth.js';
-import { isPageLoad, localTarget } from './moved.js';
+import { isPageLoad, toSafeRedirectPath } from './moved.js';
 import type { ApiContext, RouteFile } from './route-file.js';
 import { parse } from './validation.js';
 
@@ -41,7 +41,7 @@ type HandOffDeps = Pick<ApiContext, 'options' | 'clock'> & {
  * `encodeURI` leaves that URL unchanged. Returns undefined on a standalone node, or if the request used a host name
  * that is not known to be this node's.
  */
-export function beginHandOff(
+export function beginSignInHandOff(
   request: FastifyRequest,
   reply: FastifyReply,
   deps: HandOffDeps,
@@ -53,31 +53,31 @@ export function beginHandOff(
   if (url === undefined) return undefined;
   reply.setCookie(HAND_OFF_COOKIE, handOff, {
     ...cookieOptions(request, deps.options.publicUrl),
-    path: HAND_OFF_PATH,
+    path: SIGN_IN_HAND_OFF_PATH,
     maxAge: HAND_OFF_SECONDS,
   });
   return { url, plain: encodeURI(url) === url };
 }
 
 /** Defers the sign-in hand-off to the next page load, for cases where the client cannot follow a redirect. */
-export function leaveToNextPage(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
+export function deferSignInHandOff(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
   reply.setCookie(DUE_COOKIE, '1', { ...cookieOptions(request, publicUrl), maxAge: HAND_OFF_SECONDS });
 }
 
-export function forgetHandOff(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
+export function clearHandOffCookies(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
   const cookie = cookieOptions(request, publicUrl);
   // Clear the token cookie unconditionally, because browsers send it only on its own path.
-  reply.clearCookie(HAND_OFF_COOKIE, { ...cookie, path: HAND_OFF_PATH });
+  reply.clearCookie(HAND_OFF_COOKIE, { ...cookie, path: SIGN_IN_HAND_OFF_PATH });
   if (request.cookies[DUE_COOKIE] !== undefined) reply.clearCookie(DUE_COOKIE, cookie);
 }
 
 /** Starts deferred sign-in hand-offs. Install before authentication, because the account may have another home node. */
-export function installHandOff(app: FastifyInstance, deps: HandOffDeps): void {
+export function installSignInHandOff(app: FastifyInstance, deps: HandOffDeps): void {
   app.addHook('onRequest', async (request, reply) => {
     if (request.cookies[DUE_COOKIE] === undefined || !isPageLoad(request) || request.routeOptions.config?.public)
       return;
     reply.clearCookie(DUE_COOKIE, cookieOptions(request, deps.options.publicUrl));
-    const path = localTarget(request.url);
+    const path = toSafeRedirectPath(request.url);
     const url = buildHandOffUrl(request, deps, /^\/(login|register)(\/|\?|$)/.test(path) ? '/' : path);
     if (url === undefined) return;
     keepPrivate(reply);
@@ -86,10 +86,10 @@ export function installHandOff(app: FastifyInstance, deps: HandOffDeps): void {
 }
 
 /** The route to which the network's address returns the browser during a sign-in hand-off. */
-export const handOffRoutes: RouteFile = (app, { options, identity, server }) => {
-  app.get(HAND_OFF_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
+export const signInHandOffRoutes: RouteFile = (app, { options, identity, server }) => {
+  app.get(SIGN_IN_HAND_OFF_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
     const params = parse(query, request.query);
-    const to = localTarget(params.to);
+    const to = toSafeRedirectPath(params.to);
     const network = server.networkUrl?.();
     const handOff = request.cookies[HAND_OFF_COOKIE];
     keepPrivate(reply);
@@ -98,7 +98,7 @@ export const handOffRoutes: RouteFile = (app, { options, identity, server }) => 
     if (!isOurs || handOff === undefined || !TOKEN.test(handOff)) {
       return reply.redirect(`${network}/network/go?to=${encodeURIComponent(to)}`, 303);
     }
-    forgetHandOff(request, reply, options.publicUrl);
+    clearHandOffCookies(request, reply, options.publicUrl);
     const search = new URLSearchParams({ token: handOff, state: params.state, to });
     return reply.redirect(`${network}/network/signed-in?${search}`, 303);
   });
@@ -112,9 +112,9 @@ function buildHandOffUrl(
   const network = server.networkUrl?.();
   const { signer } = server;
   if (network === undefined || signer === undefined) return undefined;
-  const here = addressHere(request, network, options.publicUrl);
+  const here = getVerifiedOwnUrl(request, network, options.publicUrl);
   if (here === undefined) return undefined;
-  const back = issueWayBack(signer, here, clock.now());
+  const back = issueReturnUrlToken(signer, here, clock.now());
   const target = /^[\w\-.~/?=:@,]*$/.test(to) ? to : encodeURIComponent(to);
   return `${network}/network/signed-in?back=${back}&to=${target}`;
 }
@@ -123,7 +123,11 @@ function buildHandOffUrl(
  * Returns the URL at which the browser reached this node, if it is a known address of the node. The Host header is
  * client-controlled and must not be signed unchecked.
  */
-export function addressHere(request: FastifyRequest, network: string, publicUrl: string | null): string | undefined {
+export function getVerifiedOwnUrl(
+  request: FastifyRequest,
+  network: string,
+  publicUrl: string | null,
+): string | undefined {
   const { host, 'x-forwarded-host': forwarded } = request.headers;
   const { localAddress, localPort } = request.raw.socket;
   const own = [network, ...(publicUrl === null ? [] : [publicUrl])];

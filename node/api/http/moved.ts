@@ -9,7 +9,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 
-export const MOVED_HEADER = 'x-galaxy-moved';
+export const ACCOUNT_MOVED_HEADER = 'x-galaxy-moved';
 /** Header whose value `none` tells the gateway that the request changed nothing and can be resent to the new home. */
 const EFFECT_HEADER = 'x-galaxy-effect';
 /** Short-lived cookie that counts how often the browser was redirected because its account moved. */
@@ -30,7 +30,7 @@ export function isPageLoad({ method, url, headers }: Pick<FastifyRequest, 'metho
 }
 
 /** Returns the redirect target if it is a safe local path, or else `/`. Prevents open redirects and redirect loops. */
-export function localTarget(target: string | null | undefined): string {
+export function toSafeRedirectPath(target: string | null | undefined): string {
   if (!target || target.length > 2048) return '/';
   // Browsers read '//host' and '/\host' as another site, and drop tabs and line breaks while reading.
   if (!/^\/(?![/\\])[^ \\]*$/.test(target) || hasControlCharacters(target)) return '/';
@@ -41,11 +41,11 @@ export function localTarget(target: string | null | undefined): string {
  * Whether the error means that the account has moved to another node. The `log/` errors reject a write that was in
  * progress during the move; earlier writes of the same request may have succeeded.
  */
-export function meansMoved(error: unknown): boolean {
+export function isAccountMovedError(error: unknown): boolean {
   return isDomainError(error) && (error.kind === 'moved' || ['log/not-home', 'log/sealed'].includes(error.code));
 }
 
-export interface MovedAnswer {
+export interface AccountMovedResponse {
   /** The network's address. */
   network: string;
   message: string;
@@ -57,25 +57,25 @@ export interface MovedAnswer {
 const homeUrls = new WeakMap<FastifyRequest, string>();
 
 /** Records the public URL of the account's home node, for inclusion in the 410 response. */
-export function noteHome(request: FastifyRequest, url: string): void {
+export function recordHomeNodeUrl(request: FastifyRequest, url: string): void {
   homeUrls.set(request, url);
 }
 
-export function answerMoved(
+export function sendAccountMoved(
   request: FastifyRequest,
   reply: FastifyReply,
-  { network, message, isUntouched, cookie }: MovedAnswer,
+  { network, message, isUntouched, cookie }: AccountMovedResponse,
 ): FastifyReply {
   const go = `${network}/network/go`;
   reply.headers({
     'cache-control': 'no-store',
-    [MOVED_HEADER]: go,
+    [ACCOUNT_MOVED_HEADER]: go,
     ...(isUntouched ? { [EFFECT_HEADER]: 'none' } : {}),
   });
   if (isPageLoad(request)) {
     const times = String(timesMoved(request) + 1);
     reply.setCookie(MOVED_COOKIE, times, { ...cookie, maxAge: MOVED_COOKIE_SECONDS });
-    return reply.redirect(`${go}?to=${encodeURIComponent(localTarget(request.url))}`, 307);
+    return reply.redirect(`${go}?to=${encodeURIComponent(toSafeRedirectPath(request.url))}`, 307);
   }
   const home = homeUrls.get(request);
   const advice = home === undefined ? '' : ` Scripts can use ${network} or ${home}.`;
@@ -86,11 +86,15 @@ export function answerMoved(
 }
 
 /** Whether this page load is in a redirect loop between this node and the network's address. */
-export function goesInCircles(request: FastifyRequest): boolean {
+export function isRedirectLoop(request: FastifyRequest): boolean {
   return isPageLoad(request) && timesMoved(request) >= REDIRECTS_MAX;
 }
 
-export function forgetMoves(request: FastifyRequest, reply: FastifyReply, cookie: CookieSerializeOptions): void {
+export function clearRedirectCounter(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  cookie: CookieSerializeOptions,
+): void {
   if (request.cookies[MOVED_COOKIE] !== undefined) reply.clearCookie(MOVED_COOKIE, cookie);
 }
 

@@ -1,23 +1,23 @@
 /** Schemas for the query parameters shared by the API's list endpoints. */
 import { z } from 'zod';
-import { flag, texts, whole } from './validation.js';
+import { booleanParam, integerParam, stringListParam } from './validation.js';
 
 /** Maximum number of rows in one response. Clients must page for more. */
 const ROWS_MAX = 100_000;
 
-export const paging = {
-  limit: whole({ min: 0, max: ROWS_MAX }).optional(),
-  offset: whole({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
+export const pagingParams = {
+  limit: integerParam({ min: 0, max: ROWS_MAX }).optional(),
+  offset: integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
 };
 
-export const filters = {
-  q: texts.optional(),
-  qv: texts.optional(),
+export const filterParams = {
+  q: stringListParam.optional(),
+  qv: stringListParam.optional(),
   order: z.string().max(500).optional(),
 };
 
 /** Query parameters that select response fields: `keys=id,name` and `view=summary|detailed`. */
-export const shape = {
+export const fieldSelectionParams = {
   view: z.string().max(50).optional(),
   keys: z
     .string()
@@ -26,10 +26,10 @@ export const shape = {
     .optional(),
 };
 
-export const purgeFlag = z.object({ purge: flag.optional() });
+export const purgeFlagSchema = z.object({ purge: booleanParam.optional() });
 
 /** Parses a comma-separated query value, such as `ids=a,b`, into an array. */
-export const commaList = z
+export const commaListSchema = z
   .string()
   .max(100_000)
   .transform((text) => text.split(',').map((part) => part.trim()))

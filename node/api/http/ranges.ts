@@ -21,7 +21,7 @@ export function parseRange(header: string | undefined, size: number): Range | 'u
 }
 
 /** Whether `If-None-Match` matches the strong `etag`. Weak tags match too, because compressing proxies weaken tags. */
-export function isKnown(ifNoneMatch: string | undefined, etag: string): boolean {
+export function matchesIfNoneMatch(ifNoneMatch: string | undefined, etag: string): boolean {
   if (ifNoneMatch === undefined) return false;
   if (ifNoneMatch.trim() === '*') return true;
   const tags: readonly string[] = ifNoneMatch.match(/"[^"]*"/g) ?? [];
@@ -29,6 +29,6 @@ export function isKnown(ifNoneMatch: string | undefined, etag: string): boolean 
 }
 
 /** Whether `If-Range` allows a partial response. Weak tags and dates do not, as they cannot prove identical content. */
-export function mayContinue(ifRange: string | undefined, etag: string): boolean {
+export function matchesIfRange(ifRange: string | undefined, etag: string): boolean {
   return ifRange === undefined || ifRange.trim() === etag;
 }

@@ -7,7 +7,7 @@ import { apiErrors } from './errors.js';
  * Returns the base URL that the client used, without a trailing slash.
  * @throws `api/bad-parameter`
  */
-export function requestAddress(request: FastifyRequest, publicUrl: string | null): string {
+export function getRequestBaseUrl(request: FastifyRequest, publicUrl: string | null): string {
   const { host, 'x-forwarded-host': forwarded } = request.headers;
   const named = typeof forwarded === 'string' ? forwarded : host;
   const address = `${cookieOptions(request, publicUrl).secure ? 'https' : 'http'}://${named}`;

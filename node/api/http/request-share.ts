@@ -1,18 +1,22 @@
 /** Applies per-caller fair scheduling and body limits to every request. */
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { clientOf } from '../../../protocol/runtime/addresses.js';
+import { getClientNetworkKey } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { type Share, Shares, UNSHARED } from '../../../protocol/runtime/input/shares.js';
-import { isNobody } from './auth.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import {
+  type CallerResourceShare,
+  FairShareScheduler,
+  UNLIMITED_RESOURCE_SHARE,
+} from '../../../protocol/runtime/input/shares.js';
+import { isAnonymousCaller } from './auth.js';
 
-const requestShares = new WeakMap<FastifyRequest, Share>();
+const requestShares = new WeakMap<FastifyRequest, CallerResourceShare>();
 const openResponses = new WeakMap<Socket, Set<() => void>>();
 
 /** Installs per-caller fair scheduling of requests. Call after `installAuth` and before adding routes. */
-export function installShares(app: FastifyInstance, clock: Clock): void {
-  const shares = new Shares({ clock });
+export function installFairScheduling(app: FastifyInstance, clock: Clock): void {
+  const shares = new FairShareScheduler({ clock });
   const handlerResults = new WeakMap<FastifyRequest, Promise<unknown>>();
   app.addHook('onRequest', (request, { raw }, done) => {
     const share = shares.open(callerName(request));
@@ -32,7 +36,7 @@ export function installShares(app: FastifyInstance, clock: Clock): void {
   });
   app.addHook('preValidation', async (request) => {
     // Health checks and static files never queue. A request with a body has already queued in the body parser.
-    if (request.body === undefined && !request.routeOptions.config?.public) await shareOf(request).turn();
+    if (request.body === undefined && !request.routeOptions.config?.public) await getCallerFairShare(request).turn();
   });
 }
 
@@ -60,16 +64,18 @@ function finishResponses(this: Socket): void {
   for (const finish of openResponses.get(this) ?? []) finish();
 }
 
-export function shareOf(request: FastifyRequest): Share {
-  return requestShares.get(request) ?? UNSHARED;
+export function getCallerFairShare(request: FastifyRequest): CallerResourceShare {
+  return requestShares.get(request) ?? UNLIMITED_RESOURCE_SHARE;
 }
 
-export function bodyBudget({ caller }: FastifyRequest): Budget {
-  return new Budget(caller && isNobody(caller) ? 'anonymous' : 'request', 'The body of the request');
+export function createBodyParseBudget({ caller }: FastifyRequest): InputBudget {
+  return new InputBudget(caller && isAnonymousCaller(caller) ? 'anonymous' : 'request', 'The body of the request');
 }
 
 /** Returns the caller's fair-share key. Anonymous users are keyed by IP address, because new sessions cost nothing. */
 function callerName(request: FastifyRequest): string {
   const { caller } = request;
-  return isNobody(caller) ? `address ${clientOf(request.clientAddress)}` : (caller.account ?? caller.via);
+  return isAnonymousCaller(caller)
+    ? `address ${getClientNetworkKey(request.clientAddress)}`
+    : (caller.account ?? caller.via);
 }

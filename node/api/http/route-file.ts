@@ -1,12 +1,12 @@
 /** Types shared by the API server, the route list and the route modules. */
 
 import type { FastifyInstance } from 'fastify';
-import type { MonitorDoor } from '../../../protocol/ops/monitor/monitor.js';
-import type { RoomLimits } from '../../../protocol/runtime/http/connection-room.js';
+import type { MonitorHttpHooks } from '../../../protocol/ops/monitor/monitor.js';
+import type { HttpConnectionLimits } from '../../../protocol/runtime/http/connection-limiter.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
-import type { DetourLine } from '../../network/failover/detours.js';
-import type { WaitingIds } from '../../network/homes/waiting-ids.js';
-import type { SecondHolder } from '../../network/replication/second-holder.js';
+import type { RequestProxyServices } from '../../network/failover/fallback-router.js';
+import type { MissingItemExplainer } from '../../network/homes/waiting-ids.js';
+import type { WriteConfirmationWaiter } from '../../network/replication/second-holder.js';
 import type { AuthOptions } from './auth.js';
 import type { ApiDeps } from './context.js';
 
@@ -14,7 +14,7 @@ export interface ApiServerOptions extends AuthOptions {
   /** Address to listen on, as HOST:PORT. */
   listen: string;
   /** Limits on the server's open connections. */
-  room?: RoomLimits;
+  room?: HttpConnectionLimits;
   /**
    * Returns the network's URL without a trailing slash, or undefined on a standalone node. Browsers are redirected
    * there after sign-in and when their account moves.
@@ -23,17 +23,17 @@ export interface ApiServerOptions extends AuthOptions {
   /** Whether a browser redirected to `networkUrl` would get no response. */
   isNetworkUrlDown?: () => Promise<boolean>;
   /** Returns the services for proxying requests to other nodes. Undefined on a standalone node. */
-  detour?: () => DetourLine | undefined;
+  detour?: () => RequestProxyServices | undefined;
   /** This node's key, used to sign its return address in the sign-in hand-off. */
   signer?: Signer;
   /** Resolves when startup is complete. Requests wait for it, because the server listens before all services are up. */
   opening?: Promise<void>;
   /** Answers /healthz, /readyz and /metrics. */
-  monitor?: MonitorDoor | undefined;
+  monitor?: MonitorHttpHooks | undefined;
   /** Delays responses until their writes are replicated to a second holder. If omitted, responses do not wait. */
-  secondHolder?: Pick<SecondHolder, 'mark' | 'wait' | 'noteUpload'> | undefined;
+  secondHolder?: Pick<WriteConfirmationWaiter, 'mark' | 'wait' | 'noteUpload'> | undefined;
   /** Explains errors for ids whose data is still only on an unreachable node. Undefined on a standalone node. */
-  waitingIds?: () => Pick<WaitingIds, 'explain'> | undefined;
+  waitingIds?: () => Pick<MissingItemExplainer, 'explain'> | undefined;
   /** Additional route modules to register besides `ROUTE_FILES`. */
   routes?: readonly RouteFile[];
 }

@@ -1,11 +1,11 @@
 /**
- * Handles a hosted user's request for a tool that only the user's own node has. `seekTools` runs before the request
+ * Handles a hosted user's request for a tool that only the user's own node has. `failBackIfToolsMissing` runs before the request
  * changes anything, and throws `homes/moved` if the account has returned to that node. The gateway then repeats the
  * request there.
  */
 import type { FastifyRequest } from 'fastify';
-import type { Need } from '../../../protocol/account/needs.js';
-import { toolAddress } from '../../toolbox/tool-address.js';
+import type { RunRequirement } from '../../../protocol/account/needs.js';
+import { parseShedToolId } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import type { ApiDeps } from './context.js';
 
@@ -16,27 +16,27 @@ interface NamedTool {
   version?: string | null | undefined;
 }
 
-export async function seekTools(
+export async function failBackIfToolsMissing(
   deps: Pick<ApiDeps, 'toolbox' | 'seekTools'>,
   { caller }: Pick<FastifyRequest, 'caller'>,
   tools: readonly NamedTool[],
 ): Promise<void> {
   if (caller.account === undefined) return;
-  const lacking = tools.flatMap(({ id, version: named }): Need[] => {
+  const lacking = tools.flatMap(({ id, version: named }): RunRequirement[] => {
     const version = named && named !== 'latest' ? named : undefined;
     const tool = deps.toolbox.tool(id, version);
     if (tool !== undefined && deps.toolbox.lacks?.(tool) === undefined) return [];
     // Also search by short id, because a node that loads the same wrapper from a folder advertises it that way.
-    const address = toolAddress(id);
+    const address = parseShedToolId(id);
     return [{ id, version: version ?? '' }, ...(address ? [address] : [])].map((one) => ({ kind: 'tool', ...one }));
   });
   if (lacking.length > 0) await deps.seekTools?.(caller.account, lacking);
 }
 
 /** A sentence, without its full stop, that tells a user which other nodes have a tool. */
-export async function whereToolIs(
+export async function describeToolLocations(
   deps: Pick<ApiDeps, 'namesOfNodesWith'>,
-  need: Need,
+  need: RunRequirement,
   signal: AbortSignal,
 ): Promise<string> {
   const names = (await deps.namesOfNodesWith?.([need], signal)) ?? [];
@@ -45,9 +45,9 @@ export async function whereToolIs(
   return `It is installed at ${names.slice(0, NAMED_MAX).join(', ')}${more}`;
 }
 
-export function toolsIn({ steps }: WorkflowDefinition): NamedTool[] {
+export function listWorkflowToolRefs({ steps }: WorkflowDefinition): NamedTool[] {
   return steps.flatMap(({ tool, subworkflow }) => {
-    if (subworkflow) return toolsIn(subworkflow);
+    if (subworkflow) return listWorkflowToolRefs(subworkflow);
     return tool === undefined || tool.uuid !== undefined ? [] : [tool];
   });
 }

@@ -1,15 +1,17 @@
 /** Schema that normalises incoming tags: splits them on commas and semicolons, and removes duplicates. */
 import { z } from 'zod';
-import { tagText } from '../../data/datasets/tag-text.js';
+import { normalizeTag } from '../../data/datasets/tag-text.js';
 
 const TAG_CHARS_MAX = 255;
 export const TAGS_MAX = 200;
 
-export const tagTexts = z
+export const requestTagsSchema = z
   .array(z.string().max(TAG_CHARS_MAX))
   .max(TAGS_MAX)
   .transform((tags, context) => {
-    const unique = [...new Set(tags.flatMap((text) => text.split(/[,;]/)).map(tagText))].filter((tag) => tag !== '');
+    const unique = [...new Set(tags.flatMap((text) => text.split(/[,;]/)).map(normalizeTag))].filter(
+      (tag) => tag !== '',
+    );
     if (unique.length > TAGS_MAX) context.addIssue({ code: 'custom', message: `must have at most ${TAGS_MAX} items` });
     return unique;
   });

@@ -1,8 +1,8 @@
 /** Validates request input with zod. As in Galaxy, error messages name the invalid parameter. */
 import { z } from 'zod';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { check, type Problem } from '../../../protocol/runtime/text/schema-words.js';
+import { type SchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { apiErrors } from './errors.js';
 
 /**
@@ -10,19 +10,19 @@ import { apiErrors } from './errors.js';
  * @throws `api/bad-parameter`, `api/malformed-id`
  */
 export function parse<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
-  const { data, problem } = check(schema, value ?? {});
+  const { data, problem } = validateWithSchema(schema, value ?? {});
   if (problem === undefined) return data;
   throw toValidationError(problem, value, problem.path || 'The request');
 }
 
 /** Validates each item of the long list parameter `name`, yielding to the event loop between batches. */
 export async function parseEach<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
-  const slices = new Slices('checking a request');
+  const slices = new EventLoopYielder('checking a request');
   const items: z.output<S>[] = [];
   // Parsing the JSON of a long list has already blocked the event loop, so yield first.
   if (slices.isDue(list.length)) await slices.pause();
   await slices.each(list, (item) => {
-    const { data, problem } = check(schema, item);
+    const { data, problem } = validateWithSchema(schema, item);
     if (problem !== undefined)
       throw toValidationError(problem, item, [name, items.length, ...problem.keys].map(String).join('.'));
     items.push(data);
@@ -30,7 +30,7 @@ export async function parseEach<S extends z.ZodType>(schema: S, list: readonly u
   return items;
 }
 
-function toValidationError({ keys, reason }: Problem, value: unknown, parameter: string): Error {
+function toValidationError({ keys, reason }: SchemaProblem, value: unknown, parameter: string): Error {
   const given = valueAt(value, keys);
   if (reason === MALFORMED_ID && typeof given === 'string') return apiErrors('malformed-id', { id: truncate(given) });
   return apiErrors('bad-parameter', { parameter, reason });
@@ -49,7 +49,7 @@ export function entityIdParam(params: unknown, name = 'id'): string {
 }
 
 /** Schema for a boolean in a query or form. Like Galaxy, it accepts true, True, 1, yes, on and similar values. */
-export const flag = z.union([z.boolean(), z.string(), z.number()]).transform((value, context) => {
+export const booleanParam = z.union([z.boolean(), z.string(), z.number()]).transform((value, context) => {
   const text = String(value).toLowerCase();
   if (['true', '1', 'yes', 'on', 't', 'y'].includes(text)) return true;
   if (['false', '0', 'no', 'off', 'f', 'n', '', 'none', 'null'].includes(text)) return false;
@@ -58,12 +58,12 @@ export const flag = z.union([z.boolean(), z.string(), z.number()]).transform((va
 });
 
 /** Builds a schema for an integer query parameter within the given limits. */
-export function whole(limits: { min: number; max: number }) {
+export function integerParam(limits: { min: number; max: number }) {
   return z.coerce.number().int().min(limits.min).max(limits.max);
 }
 
 /** Schema for a repeatable query parameter: both `?q=a` and `?q=a&q=b` parse to an array. */
-export const texts = z
+export const stringListParam = z
   .union([z.string(), z.array(z.string()).max(100)])
   .transform((value) => (typeof value === 'string' ? [value] : value));
 
@@ -71,7 +71,7 @@ export const texts = z
 export const JSON_DEPTH_MAX = 64;
 
 /** Wraps a schema so that it also accepts the value as a JSON string, as forms send it. */
-export function jsonText<S extends z.ZodType>(schema: S) {
+export function acceptJsonString<S extends z.ZodType>(schema: S) {
   return z.preprocess((value) => {
     if (typeof value !== 'string') return value;
     const parsed = parseNestedJson(value, 'A JSON string in the request', JSON_DEPTH_MAX);

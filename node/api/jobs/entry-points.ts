@@ -2,18 +2,18 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { interactiveErrors } from '../../jobs/interactive/errors.js';
-import type { Entry, InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
-import { requireHistory } from '../http/auth.js';
+import type { InteractiveEntryPoint, InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
-import { galaxyTime } from '../serializers/time.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { formatGalaxyTime } from '../serializers/time.js';
 
-const listQuery = z.object({ running: flag.optional(), job_id: entityId.optional() });
+const listQuery = z.object({ running: booleanParam.optional(), job_id: entityId.optional() });
 
 export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) => {
   const requireEntryPoint = (request: FastifyRequest) => {
-    const { account, view } = requireHistory(request);
+    const { account, view } = requireAnyAccount(request);
     const id = entityIdParam(request.params);
     const entry = interactive?.open(view).find((one) => one.id === id);
     if (interactive === undefined || entry === undefined) throw interactiveErrors('unknown');
@@ -49,7 +49,7 @@ export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) =>
   });
 };
 
-async function serializeEntryPoint(tools: InteractiveTools, entry: Entry) {
+async function serializeEntryPoint(tools: InteractiveTools, entry: InteractiveEntryPoint) {
   const { id, job, point, record } = entry;
   // Report only that the entry point is inactive. The /access route gives the reason.
   const target = await tools.target(entry).catch(() => undefined);
@@ -61,8 +61,8 @@ async function serializeEntryPoint(tools: InteractiveTools, entry: Entry) {
     name: point.name,
     label: point.label ?? null,
     active: target !== undefined,
-    created_time: galaxyTime(record.createdAt),
-    modified_time: galaxyTime(record.outcome?.endedAt ?? startedAt ?? record.createdAt),
+    created_time: formatGalaxyTime(record.createdAt),
+    modified_time: formatGalaxyTime(record.outcome?.endedAt ?? startedAt ?? record.createdAt),
     output_datasets_ids: Object.values(record.outputs),
     ...(target === undefined ? {} : { target }),
   };

@@ -5,12 +5,21 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request as send } from 
 import type { Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { PATH_ROOT, prefixOf, readAddress } from '../../jobs/interactive/addresses.js';
+import {
+  entryPointPathPrefix,
+  INTERACTIVE_TOOL_PATH_ROOT,
+  parseEntryPointUrl,
+} from '../../jobs/interactive/addresses.js';
 import { interactiveErrors } from '../../jobs/interactive/errors.js';
-import { headersForBrowser, headersForTool, pathForTool, type Way } from '../../jobs/interactive/passed-on.js';
-import { type AuthDeps, type AuthOptions, refuseForeign, requireAccount } from '../http/auth.js';
+import {
+  filterHeadersForBrowser,
+  filterHeadersForTool,
+  rewritePathForTool,
+  type ToolProxyRoute,
+} from '../../jobs/interactive/proxy-headers.js';
+import { type AuthDeps, type AuthOptions, rejectCrossSiteRequest, requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
-import { requestAddress } from '../http/request-address.js';
+import { getRequestBaseUrl } from '../http/request-address.js';
 import { routeWebSockets } from '../http/upgrades.js';
 
 /** Idle timeout for proxied HTTP connections. WebSockets have no idle timeout. */
@@ -22,20 +31,20 @@ type ProxyDeps = AuthDeps & Pick<ApiDeps, 'interactive'> & { server: AuthOptions
 
 export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): void {
   const { interactive, options } = deps;
-  const isWebSocketRequest = interactive === undefined ? () => false : routeWebSockets(app, PATH_ROOT);
+  const isWebSocketRequest = interactive === undefined ? () => false : routeWebSockets(app, INTERACTIVE_TOOL_PATH_ROOT);
   const serve = async (request: FastifyRequest, reply: FastifyReply) => {
-    const address = readAddress(request.url);
+    const address = parseEntryPointUrl(request.url);
     if (interactive === undefined || address === undefined) throw interactiveErrors('unknown');
     const { view } = requireOwner(request);
     const isWebSocket = isWebSocketRequest(request.raw);
     // A WebSocket handshake is a GET, which skips the CSRF check, so check its origin explicitly.
-    if (isWebSocket && request.caller.via === 'session') refuseForeign(request, deps, deps.server);
+    if (isWebSocket && request.caller.via === 'session') rejectCrossSiteRequest(request, deps, deps.server);
     const entry = interactive.at(view, address);
-    const prefix = prefixOf(address);
+    const prefix = entryPointPathPrefix(address);
     // Redirect to add the trailing slash, which the tool's relative links need.
     if (!address.rest.startsWith('/')) return reply.redirect(`${prefix}/${address.rest}`, 307);
-    const way = { prefix, point: entry.point, origin: requestAddress(request, options.publicUrl) };
-    const path = pathForTool(address.rest, way);
+    const way = { prefix, point: entry.point, origin: getRequestBaseUrl(request, options.publicUrl) };
+    const path = rewritePathForTool(address.rest, way);
     const socket = await interactive.connect(entry);
     await proxyToTool(request, reply, { socket, way, path, isWebSocket }).catch((cause: unknown) => {
       socket.destroy();
@@ -48,7 +57,7 @@ export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): v
     return reply;
   };
   // Proxy in the `onRequest` hook, so that the body reaches the tool without being parsed.
-  app.route({ method: METHODS, url: `${PATH_ROOT}*`, onRequest: serve, handler: async () => {} });
+  app.route({ method: METHODS, url: `${INTERACTIVE_TOOL_PATH_ROOT}*`, onRequest: serve, handler: async () => {} });
 }
 
 /**
@@ -66,14 +75,14 @@ function requireOwner(request: FastifyRequest) {
 function proxyToTool(
   { raw }: FastifyRequest,
   reply: FastifyReply,
-  { socket, way, path, isWebSocket }: { socket: Socket; way: Way; path: string; isWebSocket: boolean },
+  { socket, way, path, isWebSocket }: { socket: Socket; way: ToolProxyRoute; path: string; isWebSocket: boolean },
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     if (raw.socket.destroyed) throw new Error('the client disconnected');
-    const headers = { ...headersForTool(raw.headers, way), ...(isWebSocket ? WEB_SOCKET : {}) };
+    const headers = { ...filterHeadersForTool(raw.headers, way), ...(isWebSocket ? WEB_SOCKET : {}) };
     const upstream = send({ createConnection: () => socket, method: raw.method, path, headers });
     const headersOf = (response: IncomingMessage): OutgoingHttpHeaders => ({
-      ...headersForBrowser(response.headers, way),
+      ...filterHeadersForBrowser(response.headers, way),
       'x-galaxy-node': reply.getHeader('x-galaxy-node') ?? '',
     });
     socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy());

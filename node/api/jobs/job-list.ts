@@ -1,29 +1,29 @@
 /** GET /api/jobs: lists the caller's jobs or, for an administrator, the jobs of all users whose home is this node. */
 
 import { z } from 'zod';
-import { type AccountView, lastChange } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import type { Sought } from '../../accounts/homed-accounts.js';
-import { jobsMaking } from '../../data/collections/places.js';
-import { catchUpJobs, newestFirst, selectJobs } from '../../data/datasets/job-queries.js';
-import { page, parseTime } from '../../data/histories/query.js';
+import { type AccountView, getLastChangeTime } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
+import { getProducingJobIds } from '../../data/collections/traversal.js';
+import { compareJobsNewestFirst, refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
+import { applyOffsetAndLimit, parseTime } from '../../data/histories/query.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
-import { jobsWithin } from '../../workflows/invocations/progress.js';
-import { requireSomebody } from '../http/auth.js';
+import { getAllInvocationJobs } from '../../workflows/invocations/progress.js';
+import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { LongList } from '../http/long-json.js';
-import { paging } from '../http/queries.js';
-import { entityId, flag, parse, texts } from '../http/validation.js';
-import { adminJob, type JobFacts, jobSummary, stateOf } from '../serializers/job.js';
-import { viewsAsked } from '../users/users.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { pagingParams } from '../http/queries.js';
+import { booleanParam, entityId, parse, stringListParam } from '../http/validation.js';
+import { getApiJobState, type JobWithContext, jobSummary, serializeAdminJobRow } from '../serializers/job.js';
+import { iterateVisibleAccountViews } from '../users/users.js';
 
 const listQuery = z.object({
-  ...paging,
-  state: texts.optional(),
-  tool_id: texts.optional(),
-  tool_id_like: texts.optional(),
+  ...pagingParams,
+  state: stringListParam.optional(),
+  tool_id: stringListParam.optional(),
+  tool_id_like: stringListParam.optional(),
   history_id: entityId.optional(),
   user_id: entityId.optional(),
   invocation_id: entityId.optional(),
@@ -33,7 +33,7 @@ const listQuery = z.object({
   date_range_max: z.string().max(50).optional(),
   order_by: z.enum(['create_time', 'update_time']).optional(),
   search: z.string().max(1000).optional(),
-  user_details: flag.optional(),
+  user_details: booleanParam.optional(),
   view: z.enum(['collection', 'admin_job_list']).optional(),
 });
 
@@ -46,7 +46,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 
 export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, { jobs, accounts, invocations }) => {
   app.get('/api/jobs', async (request) => {
-    const caller = requireSomebody(request);
+    const caller = requireAccountOrMasterKey(request);
     const query = parse(listQuery, request.query);
     requireRights(caller, query);
     const isFull = query.view === 'admin_job_list';
@@ -56,17 +56,20 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
     const from = timeBound('date_range_min', query.date_range_min, 0);
     // An end date without a time includes that whole day.
     const to = timeBound('date_range_max', query.date_range_max, DAY_MS - 1);
-    const ofRecords = newestFirst(orderBy);
-    const order = (a: JobFacts, b: JobFacts) => ofRecords(a.record, b.record);
-    let found: JobFacts[] = [];
-    const slices = new Slices('listing jobs');
+    const ofRecords = compareJobsNewestFirst(orderBy);
+    const order = (a: JobWithContext, b: JobWithContext) => ofRecords(a.record, b.record);
+    let found: JobWithContext[] = [];
+    const slices = new EventLoopYielder('listing jobs');
     // Once the page is full, an account that has not changed since the oldest job on it has nothing to add.
     const changedSince = () => {
       const oldest = found[offset + limit - 1]?.record;
       if (oldest === undefined) return from ?? 0;
-      return orderBy === 'update_time' ? lastChange(oldest) : oldest.createdAt;
+      return orderBy === 'update_time' ? getLastChangeTime(oldest) : oldest.createdAt;
     };
-    for await (const view of viewsAsked(accounts, caller, query.user_id, { ...toAccountFilter(query), changedSince })) {
+    for await (const view of iterateVisibleAccountViews(accounts, caller, query.user_id, {
+      ...toAccountFilter(query),
+      changedSince,
+    })) {
       const email = view.get('account', view.account)?.email;
       const wanted = {
         states: query.state?.map((state) => (state === 'waiting' ? 'new' : state)),
@@ -82,15 +85,15 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
         orderBy,
         limit: offset + limit,
       };
-      await catchUpJobs(view, wanted);
-      const records = selectJobs(view, wanted, (record) => stateOf({ record, local: jobs.local(record.id) }));
+      await refreshJobIndex(view, wanted);
+      const records = selectJobs(view, wanted, (record) => getApiJobState({ record, local: jobs.local(record.id) }));
       await slices.each(records, (record) => found.push({ view, record, local: jobs.local(record.id) }));
       if (records.length === 0 || found.length < offset + limit) continue;
       // Drop jobs that can no longer reach the page, so that their account views can be freed.
       found = (await slices.sorted(found, order)).slice(0, offset + limit);
     }
-    return new LongList(page(await slices.sorted(found, order), offset, limit), (facts) => ({
-      ...(isFull ? adminJob(facts) : jobSummary(facts)),
+    return new LazyJsonList(applyOffsetAndLimit(await slices.sorted(found, order), offset, limit), (facts) => ({
+      ...(isFull ? serializeAdminJobRow(facts) : jobSummary(facts)),
       ...(query.user_details || isFull
         ? { user_email: facts.view.get('account', facts.view.account)?.email ?? null }
         : {}),
@@ -98,7 +101,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
   });
 };
 
-function toAccountFilter(query: ListQuery): Sought {
+function toAccountFilter(query: ListQuery): AccountScanFilter {
   const areOpen = query.state?.every((state) => OPEN_STATES.has(state)) ?? false;
   return {
     ownerOf: query.history_id ?? query.invocation_id ?? query.implicit_collection_jobs_id,
@@ -120,7 +123,7 @@ function requireRights({ admin, account }: Caller, query: ListQuery): void {
 function getImplicitJobIds(view: AccountView, id: string | undefined): Set<string> | undefined {
   if (id === undefined) return undefined;
   const record = view.get('collection', id);
-  return record?.implicit ? jobsMaking(view, record) : new Set();
+  return record?.implicit ? getProducingJobIds(view, record) : new Set();
 }
 
 /** Returns the job ids of the queried invocation, or of all invocations of the workflow, including subworkflows. */
@@ -130,7 +133,7 @@ function getInvocationJobIds(invocations: Invocations, view: AccountView, query:
   const records = invocations
     .list(view, { nested: invocation !== undefined })
     .filter((one) => (invocation ?? one.id) === one.id && (workflow ?? one.workflow) === one.workflow);
-  return new Set(records.flatMap(({ id }) => jobsWithin(invocations.get(view, id))));
+  return new Set(records.flatMap(({ id }) => getAllInvocationJobs(invocations.get(view, id))));
 }
 
 function timeBound(parameter: string, text: string | undefined, wholeDayMs: number): number | undefined {

@@ -2,39 +2,43 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { describeNeed, type Need } from '../../../protocol/account/needs.js';
+import { describeRunRequirement, type RunRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { jobsOfTools } from '../../data/datasets/job-queries.js';
-import { TERMINAL } from '../../data/datasets/job-state.js';
-import { hasItsOutputs, ranWithUnchanged, wantedInputs } from '../../data/datasets/same-inputs.js';
-import { rerunHistory, rerunState } from '../../data/provenance/job-views.js';
-import { errorReport } from '../../jobs/error-report.js';
-import { partOfText } from '../../jobs/handler/run-log.js';
-import { replacementOffered } from '../../jobs/submit/replacement.js';
-import { readChoices, toolContext } from '../../jobs/submit/tool-context.js';
+import { findJobsByTool } from '../../data/datasets/job-queries.js';
+import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
+import {
+  hasMatchingUnchangedInputs,
+  hasUndeletedOutputs,
+  normalizeJobInputs,
+} from '../../data/datasets/same-inputs.js';
+import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
+import { buildJobErrorReport } from '../../jobs/error-report.js';
+import { decodeTextRange } from '../../jobs/handler/run-log.js';
+import { getJobRemapOption } from '../../jobs/submit/replacement.js';
+import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-context.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
-import { closedSignal } from '../datasets/display.js';
-import { requireHistory, requireSomebody } from '../http/auth.js';
+import { createDisconnectSignal } from '../datasets/display.js';
+import { requireAccountOrMasterKey, requireAnyAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { jsonField } from '../http/form-body.js';
-import { seekTools, whereToolIs } from '../http/seek-tools.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { parseJsonField } from '../http/form-body.js';
+import { describeToolLocations, failBackIfToolsMissing } from '../http/seek-tools.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import {
-  inputList,
-  type JobFacts,
+  buildJobParametersDisplay,
+  findToolForJob,
+  getApiJobState,
+  getDisplayedStderr,
+  type JobWithContext,
   jobDetails,
-  jobFull,
   jobMetrics,
-  parametersDisplay,
-  shownStderr,
-  stateOf,
-  toolOf,
-  waitingOf,
+  listJobInputs,
+  serializeFullJob,
+  serializeJobWaitInfo,
 } from '../serializers/job.js';
 
-const showQuery = z.object({ full: flag.optional() });
+const showQuery = z.object({ full: booleanParam.optional() });
 const rerunQuery = z.object({ history_id: entityId.optional() });
 const count = z.coerce.number().int().min(0).optional();
 const consoleQuery = z.object({
@@ -75,21 +79,21 @@ type Uses =
 
 export const jobRoutes: Routes<Uses> = (app, deps) => {
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
-  const factsOf = (view: AccountView, id: string): JobFacts => {
+  const factsOf = (view: AccountView, id: string): JobWithContext => {
     const record = view.get('job', id);
     if (record === undefined) throw apiErrors('not-found', { what: 'job', id });
     return { view, record, local: jobs.local(id) };
   };
   /** Loads the job in the request path if the caller may read it, including another user's job. */
-  const facts = async (request: FastifyRequest): Promise<JobFacts> => {
+  const facts = async (request: FastifyRequest): Promise<JobWithContext> => {
     const id = entityIdParam(request.params);
-    const view = await histories.items.jobHolder(requireSomebody(request), id);
+    const view = await histories.items.jobHolder(requireAccountOrMasterKey(request), id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
     const found = factsOf(view, id);
     return { ...found, record: await histories.items.shownJob(request.caller, view, found.record) };
   };
   /** Loads the job in the request path if the caller owns it or is an administrator. */
-  const changeable = async (request: FastifyRequest): Promise<JobFacts> => {
+  const changeable = async (request: FastifyRequest): Promise<JobWithContext> => {
     const found = await facts(request);
     const { account, admin } = request.caller;
     if (found.view.account !== account && !admin) throw apiErrors('not-owner', { what: 'job' });
@@ -99,7 +103,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   /** Reads a running job's output. Empty unless the caller may read all inputs, because the output can quote them. */
   const liveLog = async (
     { caller }: FastifyRequest,
-    { view, record }: Pick<JobFacts, 'view' | 'record'>,
+    { view, record }: Pick<JobWithContext, 'view' | 'record'>,
     log: 'stdout' | 'stderr',
     range: { position: number; length: number },
   ): Promise<string> => {
@@ -110,16 +114,18 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   };
 
   app.post('/api/jobs/search', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const body = parse(searchBody, request.body);
-    const inputs = parse(searchInputs, jsonField(body.inputs, 'inputs')) as Parameters<typeof wantedInputs>[1];
-    const wanted = wantedInputs(view, inputs);
+    const inputs = parse(searchInputs, parseJsonField(body.inputs, 'inputs')) as Parameters<
+      typeof normalizeJobInputs
+    >[1];
+    const wanted = normalizeJobInputs(view, inputs);
     const states = body.state == null ? undefined : [body.state].flat();
     const tools = [body.tool_id, shortToolId(body.tool_id)];
-    const same = await jobsOfTools(view, tools, (record) => {
-      const state = stateOf({ record, local: jobs.local(record.id) });
+    const same = await findJobsByTool(view, tools, (record) => {
+      const state = getApiJobState({ record, local: jobs.local(record.id) });
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
-      return fits && hasItsOutputs(view, record) && ranWithUnchanged(view, record, wanted);
+      return fits && hasUndeletedOutputs(view, record) && hasMatchingUnchangedInputs(view, record, wanted);
     });
     return same.slice(0, SEARCH_HITS_MAX).map((record) => jobDetails({ view, record, local: jobs.local(record.id) }));
   });
@@ -128,8 +134,8 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const { full } = parse(showQuery, request.query);
     const found = await facts(request);
     const shown = {
-      ...(full ? jobFull(found) : jobDetails(found)),
-      ...waitingOf(found, jobs.prospect?.(found.record.id)),
+      ...(full ? serializeFullJob(found) : jobDetails(found)),
+      ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
     };
     const { account, admin } = request.caller;
     if (admin) return { ...shown, command_line: found.record.outcome?.commandLine ?? null };
@@ -140,14 +146,14 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   app.delete('/api/jobs/:id', async (request) => {
     const found = await changeable(request);
     const { message } = parse(cancelBody, request.body);
-    if (TERMINAL.has(stateOf(found))) return false;
+    if (TERMINAL_JOB_STATES.has(getApiJobState(found))) return false;
     await jobs.cancel(found.view.account, found.record.id, message ?? undefined);
     return true;
   });
 
   app.get('/api/jobs/:id/inputs', async (request) => {
     const { view, record } = await facts(request);
-    return inputList(view, record).map(({ name, ref: { id, src } }) => ({ name, dataset: { src, id } }));
+    return listJobInputs(view, record).map(({ name, ref: { id, src } }) => ({ name, dataset: { src, id } }));
   });
 
   app.get('/api/jobs/:id/outputs', async (request) => {
@@ -167,7 +173,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/jobs/:id/parameters_display', async (request) => {
     const { view, record } = await facts(request);
-    return parametersDisplay(histories.items.visibleTo(request.caller, view), record, toolbox);
+    return buildJobParametersDisplay(histories.items.visibleTo(request.caller, view), record, toolbox);
   });
 
   app.get('/api/jobs/:id/destination_params', async (request) => {
@@ -203,13 +209,13 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       const range = { position: position ?? 0, length: Math.min(query[`${log}_length`] ?? PART_MAX, PART_MAX) };
       if (outcome === undefined) return liveLog(request, found, log, range);
       // Without a position, return the excerpt that the job details show.
-      if (position === undefined) return log === 'stdout' ? outcome.stdout : shownStderr(outcome);
+      if (position === undefined) return log === 'stdout' ? outcome.stdout : getDisplayedStderr(outcome);
       const blob = outcome[`${log}Blob`];
       if (blob === undefined) return outcome[log].slice(position, position + range.length);
-      await datasets.bring(found.view.account, blob, `${log} of the job`, closedSignal(reply));
-      return partOfText(deps.blobs.read(blob), range);
+      await datasets.bring(found.view.account, blob, `${log} of the job`, createDisconnectSignal(reply));
+      return decodeTextRange(deps.blobs.read(blob), range);
     };
-    return { state: stateOf(found), stdout: await partOf('stdout'), stderr: await partOf('stderr') };
+    return { state: getApiJobState(found), stdout: await partOf('stdout'), stderr: await partOf('stderr') };
   });
 
   // These routes return the complete output; the job details contain only its beginning.
@@ -217,7 +223,8 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     app.get(`/api/jobs/:id/${name}`, async (request, reply) => {
       const { view, record } = await facts(request);
       const blob = record.outcome?.[`${name}Blob`];
-      if (blob !== undefined) await datasets.bring(view.account, blob, `${name} of the job`, closedSignal(reply));
+      if (blob !== undefined)
+        await datasets.bring(view.account, blob, `${name} of the job`, createDisconnectSignal(reply));
       reply.type('text/plain; charset=utf-8');
       if (blob !== undefined) {
         // Send Content-Length, because Caddy 2.6 hides a truncated response that has none.
@@ -232,12 +239,12 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/jobs/:id/build_for_rerun', async (request, reply) => {
     const { view: owner, record } = await facts(request);
-    const used = { kind: 'tool', id: record.tool, version: record.toolVersion } satisfies Need;
-    await seekTools(deps, request, [used]);
-    const tool = toolOf(toolbox, record);
+    const used = { kind: 'tool', id: record.tool, version: record.toolVersion } satisfies RunRequirement;
+    await failBackIfToolsMissing(deps, request, [used]);
+    const tool = findToolForJob(toolbox, record);
     if (tool === undefined) {
-      const where = await whereToolIs(deps, used, closedSignal(reply));
-      throw apiErrors('tool-elsewhere', { tool: describeNeed(used), node: deps.identity.name, where });
+      const where = await describeToolLocations(deps, used, createDisconnectSignal(reply));
+      throw apiErrors('tool-elsewhere', { tool: describeRunRequirement(used), node: deps.identity.name, where });
     }
     if (tool.action === 'internal') {
       throw apiErrors('bad-parameter', {
@@ -247,21 +254,21 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     }
     const { history_id: requested } = parse(rerunQuery, request.query);
     // An administrator sees the owner's form. Other readers rerun the job on their own copies of the inputs.
-    const view = request.caller.admin && requested === undefined ? owner : requireHistory(request).view;
+    const view = request.caller.admin && requested === undefined ? owner : requireAnyAccount(request).view;
     const isOwn = view.account === owner.account;
     const id =
       requested !== undefined
         ? histories.own(view, requested).id
         : isOwn
-          ? rerunHistory(view, record, histories.pickCurrent(view)?.id)
+          ? chooseRerunHistory(view, record, histories.pickCurrent(view)?.id)
           : (await histories.current(view.account)).id;
     const history = view.get('history', id);
-    if (history) await readChoices(view, history, deps);
+    if (history) await preloadFormOptions(view, history, deps);
     await toolbox.loadChoices?.(tool);
-    const form = toolbox.form(tool, toolContext(view, id, deps), await rerunState(owner, record, view, id));
-    const remap = id === record.history && replacementOffered(view, record);
+    const form = toolbox.form(tool, createToolContext(view, id, deps), await buildRerunParams(owner, record, view, id));
+    const remap = id === record.history && getJobRemapOption(view, record);
     if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
-      const where = await whereToolIs(deps, used, closedSignal(reply));
+      const where = await describeToolLocations(deps, used, createDisconnectSignal(reply));
       form.message = `This job used version ${record.toolVersion}, which this node does not have. ${where}. The form is for version ${tool.version}.`;
     }
     return { ...form, job_id: record.id, job_remap: remap, history_id: id };
@@ -282,7 +289,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       const why = 'An error occurred sending the report by email: Mail is not configured for this Galaxy instance';
       return { messages: [[why, 'danger']] };
     }
-    const report = errorReport(view, record, {
+    const report = buildJobErrorReport(view, record, {
       message: message ?? '',
       dataset: dataset ?? undefined,
       url: siteUrl(),

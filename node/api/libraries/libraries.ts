@@ -2,26 +2,30 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Libraries, OwnedLibrary, Restricted } from '../../data/libraries/libraries.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { closedSignal } from '../datasets/display.js';
-import { type ImportUses, storeBody, storeNamed } from '../histories/history-import.js';
-import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
+import type { ItemWithPermissions, Libraries, LibraryWithView } from '../../data/libraries/libraries.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { createDisconnectSignal } from '../datasets/display.js';
+import {
+  type HistoryImportDepKeys,
+  loadModelStoreFromBody,
+  modelStoreBodySchema,
+} from '../histories/history-import.js';
+import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { Caller, Routes } from '../http/context.js';
-import { shareOf } from '../http/request-share.js';
-import { entityIdParam, flag, parse } from '../http/validation.js';
-import { type Can, libraryLegacy, librarySummary } from '../serializers/library.js';
-import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { type LibraryItemRights, libraryLegacySummary, librarySummary } from '../serializers/library.js';
+import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
 
-const text = z.string().overwrite(originalText).max(16_384).nullish();
+const text = z.string().overwrite(unescapeActiveMarkup).max(16_384).nullish();
 const creation = z.object({ name: z.string().max(1024), description: text, synopsis: text });
 const change = creation.partial().extend({ name: z.string().max(1024).nullish() });
-export const undeletion = z.object({ undelete: flag.nullish() });
+export const undeleteFlagSchema = z.object({ undelete: booleanParam.nullish() });
 
-export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
+export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, deps) => {
   const { libraries, accounts, clock } = deps;
-  const summary = (caller: Caller, owned: OwnedLibrary) =>
-    librarySummary(owned, rightsOf(libraries, caller, owned, owned.library), clock.now());
+  const summary = (caller: Caller, owned: LibraryWithView) =>
+    librarySummary(owned, getLibraryItemRights(libraries, caller, owned, owned.library), clock.now());
   const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
 
   // The creator becomes the library's curator. The master key has no account, and acts for the node's first administrator.
@@ -39,7 +43,7 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
   };
 
   app.get('/api/libraries', async (request) => {
-    const { deleted } = parse(z.object({ deleted: flag.optional() }), request.query);
+    const { deleted } = parse(z.object({ deleted: booleanParam.optional() }), request.query);
     return (await libraries.list(request.caller, deleted)).map((owned) => summary(request.caller, owned));
   });
   app.get('/api/libraries/deleted', async (request) => {
@@ -55,8 +59,14 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
 
   app.post('/api/libraries/from_store', async (request, reply) => {
     const caller = await creator(request);
-    const body = parse(storeBody, request.body);
-    const store = await storeNamed(deps, caller, body, closedSignal(reply), shareOf(request));
+    const body = parse(modelStoreBodySchema, request.body);
+    const store = await loadModelStoreFromBody(
+      deps,
+      caller,
+      body,
+      createDisconnectSignal(reply),
+      getCallerFairShare(request),
+    );
     const imported = await libraries.importStore(caller.account, store, body.discarded_data ?? undefined);
     return imported.map((owned) => summary(caller, owned));
   });
@@ -64,7 +74,7 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
   app.get('/api/libraries/:id', async (request) => summary(request.caller, await one(request)));
 
   app.patch('/api/libraries/:id', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const { name, description, synopsis } = parse(change, request.body);
     const changed = await libraries.update(caller, await one(request), {
       name: name ?? undefined,
@@ -75,42 +85,42 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
   });
 
   app.delete('/api/libraries/:id', async (request) => {
-    const caller = requireCaller(request);
-    const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
+    const caller = requireAuthenticated(request);
+    const { undelete } = { ...parse(undeleteFlagSchema, request.query), ...parse(undeleteFlagSchema, request.body) };
     return summary(caller, await libraries.update(caller, await one(request), { deleted: !undelete }));
   });
 
-  const permissions = ({ view, library }: OwnedLibrary) => ({
-    access_library_role_list: namedRoles(accounts, view, library.access),
-    modify_library_role_list: namedRoles(accounts, view, library.modify),
-    manage_library_role_list: namedRoles(accounts, view, library.manage),
-    add_library_item_role_list: namedRoles(accounts, view, library.add),
+  const permissions = ({ view, library }: LibraryWithView) => ({
+    access_library_role_list: toRoleNameIdPairs(accounts, view, library.access),
+    modify_library_role_list: toRoleNameIdPairs(accounts, view, library.modify),
+    manage_library_role_list: toRoleNameIdPairs(accounts, view, library.manage),
+    add_library_item_role_list: toRoleNameIdPairs(accounts, view, library.add),
   });
 
   app.get('/api/libraries/:id/permissions', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const owned = await one(request);
     libraries.require(caller, owned.view, owned.library, 'manage', 'see the permissions');
-    return availableRoles(accounts, caller, request.query) ?? permissions(owned);
+    return listAvailableRoles(accounts, caller, request.query) ?? permissions(owned);
   });
 
   app.post('/api/libraries/:id/permissions', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const owned = await one(request);
-    const { action, ...roles } = givenRoles(accounts, owned.view, caller, request.query, request.body);
+    const { action, ...roles } = parseLibraryPermissions(accounts, owned.view, caller, request.query, request.body);
     const update = action === 'remove_restrictions' ? { access: [] } : roles;
     const changed = await libraries.setPermissions(caller, owned, update);
     // Legacy requests have no `action`, and expect the library as the response.
-    return action === undefined ? libraryLegacy(changed) : permissions(changed);
+    return action === undefined ? libraryLegacySummary(changed) : permissions(changed);
   });
 };
 
-export function rightsOf(
+export function getLibraryItemRights(
   libraries: Libraries,
   caller: Caller,
-  { view }: Pick<OwnedLibrary, 'view'>,
-  item: Restricted,
-): Can {
+  { view }: Pick<LibraryWithView, 'view'>,
+  item: ItemWithPermissions,
+): LibraryItemRights {
   return {
     add: libraries.may(caller, view, item, 'add'),
     modify: libraries.may(caller, view, item, 'modify'),

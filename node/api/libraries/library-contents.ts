@@ -2,34 +2,39 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
-import { linkedPath } from '../../data/file-sources/linked-files.js';
-import { foldersByParent, type OwnedFolder } from '../../data/libraries/libraries.js';
+import { getLinkedFilePath } from '../../data/file-sources/linked-files.js';
+import { groupFoldersByParent, type LibraryFolderWithView } from '../../data/libraries/libraries.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
-import { linkedBy, uploadNode } from '../../jobs/submit/submission.js';
-import type { PlannedItem } from '../../jobs/upload/planned-item.js';
-import { createLibraryCollection, newCollection } from '../datasets/collections.js';
-import { requireAccount, requireCaller } from '../http/auth.js';
+import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
+import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
+import { createLibraryCollection, newCollectionSchema } from '../datasets/collections.js';
+import { requireAccount, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
-import { jsonField, readForm, releaseAll } from '../http/form-body.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { entityIdParam, flag, parse } from '../http/validation.js';
-import { folderId, shownDataset } from '../serializers/library.js';
-import { linking } from '../uploads/fetch-request.js';
+import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { serializeLibraryDataset, toApiFolderId } from '../serializers/library.js';
+import { linkDataOnlySchema } from '../uploads/fetch-request.js';
 import type { ServerFile } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
-import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
-import { classNameOf, datasetEditor } from './library-datasets.js';
-import { copyBody, copyIntoLibrary, details, folderIdIn } from './library-folders.js';
-import { serverFiles } from './library-uploads.js';
+import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
+import { getDatatypeClassName, getLibraryDatasetEditor } from './library-datasets.js';
+import {
+  copyIntoLibrary,
+  getLibraryFolderDetails,
+  libraryCopyBodySchema,
+  parseLibraryFolderId,
+} from './library-folders.js';
+import { listServerImportFiles } from './library-uploads.js';
 
-type Uses = 'libraries' | 'options' | 'identity' | UploadUses;
+type Uses = 'libraries' | 'options' | 'identity' | UploadDepKeys;
 
 const tagList = z
   .string()
   .max(10_000)
   .transform((text) => text.split(','))
-  .pipe(tagTexts)
-  .or(tagTexts);
+  .pipe(requestTagsSchema)
+  .or(requestTagsSchema);
 const creation = z.object({
   create_type: z.enum(['file', 'folder', 'collection']),
   folder_id: z.string().max(64),
@@ -38,14 +43,14 @@ const creation = z.object({
   upload_option: z.enum(['upload_file', 'upload_paths', 'upload_directory']).nullish(),
   filesystem_paths: z.string().max(1_000_000).nullish(),
   server_dir: z.string().max(10_000).nullish(),
-  preserve_dirs: flag.nullish(),
-  link_data_only: linking.nullish(),
+  preserve_dirs: booleanParam.nullish(),
+  link_data_only: linkDataOnlySchema.nullish(),
   file_type: z.string().max(255).nullish(),
   dbkey: z.string().max(255).nullish(),
-  tag_using_filenames: flag.nullish(),
-  ...copyBody.shape,
+  tag_using_filenames: booleanParam.nullish(),
+  ...libraryCopyBodySchema.shape,
 });
-const deletion = z.object({ purged: flag.nullish(), purge: flag.nullish() });
+const deletion = z.object({ purged: booleanParam.nullish(), purge: booleanParam.nullish() });
 
 /** Maximum number of items in a recursive listing. Larger libraries must be listed folder by folder. */
 const ITEMS_MAX = 100_000;
@@ -57,13 +62,13 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/libraries/:library/contents', async (request) => {
     const { caller } = request;
     const { view, library } = await libraries.get(caller, entityIdParam(request.params, 'library'));
-    const children = foldersByParent(view);
+    const children = groupFoldersByParent(view);
     const found: { id: string; type: string; name: string; url: string }[] = [];
     const add = (type: 'folder' | 'file', id: string, name: string) => {
       if (found.length < ITEMS_MAX) found.push({ id, type, name, url: url(library.id, id) });
     };
     const walk = (folder: Pick<LibraryFolderRecord, 'id'>, path: string) => {
-      add('folder', folderId(folder.id), path || '/');
+      add('folder', toApiFolderId(folder.id), path || '/');
       for (const inner of children.get(folder.id) ?? []) if (!inner.deleted) walk(inner, `${path}/${inner.name}`);
       for (const dataset of view.items(folder.id).datasets) {
         if (!dataset.deleted && libraries.mayRead(caller, view, dataset)) {
@@ -76,9 +81,9 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.post('/api/libraries/:library/contents', async (request) => {
-    const sender = requireCaller(request);
+    const sender = requireAuthenticated(request);
     // Galaxy uses only `folder_id`, so some scripts put the folder's id in the path instead of the library's.
-    const named = folderIdIn((request.params as { library: string }).library);
+    const named = parseLibraryFolderId((request.params as { library: string }).library);
     const { library, view } = await libraries.folder(sender, named).catch(() => libraries.get(sender, named));
     // The master key acts as the curator, which it may do only in its own institution.
     if (sender.account === undefined) libraries.require(sender, view, {}, 'add', 'add anything');
@@ -86,22 +91,22 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
     const { fields, files } = await readForm(request, deps.uploads);
     try {
       const body = parse(creation, fields);
-      const folder = folderIdIn(body.folder_id);
+      const folder = parseLibraryFolderId(body.folder_id);
       if (body.create_type === 'folder') {
         const given = { name: body.name ?? '', description: body.description ?? undefined };
         const created = (await libraries.createFolder(caller, folder, given)).folder;
-        const id = folderId(created.id);
+        const id = toApiFolderId(created.id);
         return [{ id, name: created.name, url: url(library.id, id) }];
       }
       if (body.create_type === 'collection') {
         const place = await libraries.target(caller, folder);
-        const elements = jsonField(fields.element_identifiers, 'element_identifiers');
+        const elements = parseJsonField(fields.element_identifiers, 'element_identifiers');
         return [
           await createLibraryCollection(
             deps,
             caller,
             place,
-            parse(newCollection, { ...fields, element_identifiers: elements }),
+            parse(newCollectionSchema, { ...fields, element_identifiers: elements }),
           ),
         ];
       }
@@ -111,7 +116,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
       const { outputs } = await uploadInto(deps, requireAccount(request), place, { body, fields, files });
       return outputs.map(({ id, name }) => ({ id, name, url: url(library.id, id) }));
     } finally {
-      await releaseAll(files.values());
+      await releaseUploadedFiles(files.values());
     }
   });
 
@@ -119,31 +124,33 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
     const { id } = request.params as Record<string, unknown>;
     await libraries.get(request.caller, entityIdParam(request.params, 'library'));
     if (typeof id === 'string' && id.startsWith('F')) {
-      return { folder: await libraries.folder(request.caller, folderIdIn(id)) };
+      return { folder: await libraries.folder(request.caller, parseLibraryFolderId(id)) };
     }
     return { place: await libraries.dataset(request.caller, entityIdParam(request.params)) };
   };
 
   app.get('/api/libraries/:library/contents/:id', async (request) => {
     const { folder, place } = await item(request);
-    if (place === undefined) return details(folder);
+    if (place === undefined) return getLibraryFolderDetails(folder);
     const facts = datasets.facts(place.view, place.dataset);
-    const shown = shownDataset(place, facts, classNameOf(deps, facts));
+    const shown = serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts));
     if (!request.caller?.admin) return shown;
     // For a linked file, show administrators its path on the server.
     const job = place.view.get('job', place.dataset.job ?? '');
-    const isHere = job !== undefined && uploadNode(job) === deps.identity.peerId;
-    const linked = isHere ? linkedBy(job, place.dataset.output ?? '') : undefined;
-    const path = linked && linkedPath(deps.options['uploads.fileSources'], linked);
+    const isHere = job !== undefined && getUploadSourceNode(job) === deps.identity.peerId;
+    const linked = isHere ? getUploadLinkUri(job, place.dataset.output ?? '') : undefined;
+    const path = linked && getLinkedFilePath(deps.options['uploads.fileSources'], linked);
     return path === undefined ? shown : { ...shown, file_name: path };
   });
 
   app.delete('/api/libraries/:library/contents/:id', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const wanted = { ...parse(deletion, request.query), ...parse(deletion, request.body) };
     const place = await libraries.dataset(caller, entityIdParam(request.params));
     const purge = wanted.purged ?? wanted.purge ?? false;
-    const { id } = await datasetEditor(deps, caller, place).delete(place.view.account, place.dataset.id, { purge });
+    const { id } = await getLibraryDatasetEditor(deps, caller, place).delete(place.view.account, place.dataset.id, {
+      purge,
+    });
     return { id, deleted: true, ...(purge ? { purged: true } : {}) };
   });
 };
@@ -158,17 +165,17 @@ interface Request {
 async function uploadInto(
   deps: Pick<ApiDeps, Uses>,
   caller: Caller & { account: string },
-  place: OwnedFolder,
+  place: LibraryFolderWithView,
   { body, fields, files }: Request,
 ) {
-  const tags = parse(tagList, jsonField(fields.tags, 'tags') ?? []);
+  const tags = parse(tagList, parseJsonField(fields.tags, 'tags') ?? []);
   const has = (index: number) => {
     const field = `files_${index}|file_data`;
     return files.has(field) || fields[field] != null;
   };
-  const onServer = await serverFiles(deps, caller, body);
+  const onServer = await listServerImportFiles(deps, caller, body);
   const planned = onServer?.map((file) => plannedFrom(file, body)) ?? planLegacyUpload(fields, has);
-  const items = await resolveItems(deps, caller, planned, fields, files);
+  const items = await resolveUploadItems(deps, caller, planned, fields, files);
   const folders = await deps.libraries.foldersAt(
     place,
     items.map((_, index) => (body.preserve_dirs ? (onServer?.[index]?.folders ?? []) : [])),
@@ -182,7 +189,7 @@ async function uploadInto(
   return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items }, files);
 }
 
-function plannedFrom({ uri, name }: ServerFile, body: Request['body']): PlannedItem {
+function plannedFrom({ uri, name }: ServerFile, body: Request['body']): PlannedUploadItem {
   const { file_type, dbkey, link_data_only: link } = body;
   return {
     ...(link == null ? {} : { link }),

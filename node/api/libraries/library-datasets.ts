@@ -3,26 +3,26 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
 import type { Libraries, LibraryDataset } from '../../data/libraries/libraries.js';
-import { restrictionOf } from '../../data/sharing/restrictions.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { requireCaller } from '../http/auth.js';
+import { getRequiredRoles } from '../../data/sharing/restrictions.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { tagTexts } from '../http/tag-texts.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
 import { entityIdParam, parse } from '../http/validation.js';
-import { datasetPage } from '../serializers/library.js';
-import { rightsOf, undeletion } from './libraries.js';
-import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
+import { libraryDatasetDetails } from '../serializers/library.js';
+import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
+import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
 
 const change = z.object({
-  name: z.string().overwrite(originalText).trim().min(1).max(1024).nullish(),
-  misc_info: z.string().overwrite(originalText).max(4096).nullish(),
-  message: z.string().overwrite(originalText).max(4096).nullish(),
+  name: z.string().overwrite(unescapeActiveMarkup).trim().min(1).max(1024).nullish(),
+  misc_info: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
+  message: z.string().overwrite(unescapeActiveMarkup).max(4096).nullish(),
   file_ext: z.string().max(255).nullish(),
   genome_build: z.string().min(1).max(255).nullish(),
-  tags: tagTexts.nullish(),
+  tags: requestTagsSchema.nullish(),
 });
 
 export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories'> = (
@@ -31,8 +31,13 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
 ) => {
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
-  const page = (caller: Caller, place: LibraryDataset, facts: DatasetFacts) =>
-    datasetPage(place, facts, classNameOf(deps, facts), rightsOf(libraries, caller, place, facts.record));
+  const page = (caller: Caller, place: LibraryDataset, facts: DatasetInfo) =>
+    libraryDatasetDetails(
+      place,
+      facts,
+      getDatatypeClassName(deps, facts),
+      getLibraryItemRights(libraries, caller, place, facts.record),
+    );
 
   app.get('/api/libraries/datasets/:id', async (request) => {
     const place = await one(request);
@@ -40,9 +45,9 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
   });
 
   app.patch('/api/libraries/datasets/:id', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const place = await one(request);
-    const editor = datasetEditor(deps, caller, place);
+    const editor = getLibraryDatasetEditor(deps, caller, place);
     const { misc_info: info, file_ext: extension, genome_build: genomeBuild, ...rest } = parse(change, request.body);
     const changes = Object.entries({ ...rest, info, genomeBuild, extension }).filter(([, value]) => value != null);
     const { account } = place.view;
@@ -52,10 +57,10 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
   });
 
   app.delete('/api/libraries/datasets/:id', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const place = await one(request);
-    const editor = datasetEditor(deps, caller, place);
-    const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
+    const editor = getLibraryDatasetEditor(deps, caller, place);
+    const { undelete } = { ...parse(undeleteFlagSchema, request.query), ...parse(undeleteFlagSchema, request.body) };
     const { account } = place.view;
     const facts = undelete
       ? await editor.undelete(account, place.dataset.id)
@@ -63,25 +68,25 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     return page(caller, place, facts);
   });
 
-  const permissions = ({ view }: LibraryDataset, { record }: DatasetFacts) => ({
-    access_dataset_roles: namedRoles(accounts, view, restrictionOf(view, record)),
-    modify_item_roles: namedRoles(accounts, view, record.modify),
-    manage_dataset_roles: namedRoles(accounts, view, record.manage),
+  const permissions = ({ view }: LibraryDataset, { record }: DatasetInfo) => ({
+    access_dataset_roles: toRoleNameIdPairs(accounts, view, getRequiredRoles(view, record)),
+    modify_item_roles: toRoleNameIdPairs(accounts, view, record.modify),
+    manage_dataset_roles: toRoleNameIdPairs(accounts, view, record.manage),
   });
 
   app.get('/api/libraries/datasets/:id/permissions', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const place = await one(request);
     libraries.require(caller, place.view, place.dataset, 'manage', 'see the permissions');
     const facts = datasets.facts(place.view, place.dataset);
-    return availableRoles(accounts, caller, request.query) ?? permissions(place, facts);
+    return listAvailableRoles(accounts, caller, request.query) ?? permissions(place, facts);
   });
 
   app.post('/api/libraries/datasets/:id/permissions', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const place = await one(request);
     libraries.require(caller, place.view, place.dataset, 'manage', 'change the permissions');
-    const given = givenRoles(accounts, place.view, caller, request.query, request.body);
+    const given = parseLibraryPermissions(accounts, place.view, caller, request.query, request.body);
     if (given.action === undefined) throw apiErrors('bad-parameter', { parameter: 'action', reason: 'is missing' });
     const permissionsByAction = {
       remove_restrictions: { access: [] },
@@ -102,12 +107,12 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
  * Returns a dataset service that edits this library dataset on the caller's behalf.
  * @throws `libraries/not-allowed`
  */
-export function datasetEditor(
+export function getLibraryDatasetEditor(
   { libraries, datasets }: Pick<ApiDeps, 'libraries' | 'datasets'>,
   caller: Caller,
   place: LibraryDataset,
 ) {
-  requireModify(libraries, caller, place);
+  requireModifyPermission(libraries, caller, place);
   return datasets.through(libraries.writer.editing(place.view, caller.account));
 }
 
@@ -115,10 +120,10 @@ export function datasetEditor(
  * Checks that the caller may modify the library dataset.
  * @throws `libraries/not-allowed`
  */
-export function requireModify(libraries: Libraries, caller: Caller, { view, dataset }: LibraryDataset): void {
+export function requireModifyPermission(libraries: Libraries, caller: Caller, { view, dataset }: LibraryDataset): void {
   libraries.require(caller, view, dataset, 'modify', 'change this dataset');
 }
 
-export function classNameOf({ datatypes }: Pick<ApiDeps, 'datatypes'>, { extension }: DatasetFacts): string {
+export function getDatatypeClassName({ datatypes }: Pick<ApiDeps, 'datatypes'>, { extension }: DatasetInfo): string {
   return datatypes.get(extension)?.className ?? 'galaxy.datatypes.data.Data';
 }

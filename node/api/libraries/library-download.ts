@@ -4,15 +4,20 @@
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { type ArchivedDataset, FreePaths, fileName, hasBytes } from '../../data/datasets/archive-paths.js';
-import { attachment, closedSignal } from '../datasets/display.js';
+import {
+  type ArchivedDataset,
+  hasReadableContent,
+  sanitizePathSegment,
+  UniquePathAllocator,
+} from '../../data/datasets/archive-paths.js';
+import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import { sendZip } from '../histories/archives.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, parse, texts } from '../http/validation.js';
-import { folderIdIn } from './library-folders.js';
+import { entityId, parse, stringListParam } from '../http/validation.js';
+import { parseLibraryFolderId } from './library-folders.js';
 
-const ids = texts
+const ids = stringListParam
   .transform((all) => all.flatMap((text) => text.split(',')).filter((id) => id !== ''))
   .pipe(z.array(z.string().max(64)).max(1000));
 const query = z.object({
@@ -38,7 +43,7 @@ export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, dep
       found.push({ view, dataset, folders: [] });
     }
     for (const id of selection.folder_ids ?? selection['folder_ids[]'] ?? []) {
-      const place = await libraries.folder(caller, folderIdIn(id));
+      const place = await libraries.folder(caller, parseLibraryFolderId(id));
       for (const one of libraries.readableIn(caller, place)) found.push({ view: place.view, ...one });
     }
     const [first] = found;
@@ -48,18 +53,20 @@ export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, dep
       if (found.length > 1) {
         throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip for several datasets' });
       }
-      const open = await datasets.open(first.view, first.dataset.id, { signal: closedSignal(reply) });
+      const open = await datasets.open(first.view, first.dataset.id, { signal: createDisconnectSignal(reply) });
       reply.type('application/octet-stream').header('content-length', open.size);
-      reply.header('content-disposition', attachment(first.dataset.name)).header('x-content-type-options', 'nosniff');
+      reply
+        .header('content-disposition', formatContentDisposition(first.dataset.name))
+        .header('x-content-type-options', 'nosniff');
       return reply.send(Readable.from(open.stream(), { objectMode: false }));
     }
-    const paths = new FreePaths();
+    const paths = new UniquePathAllocator();
     const files = found.flatMap(({ view, dataset, folders }): (ArchivedDataset & { view: AccountView })[] => {
       const facts = datasets.facts(view, dataset);
-      if (!hasBytes(facts)) return [];
-      const above = folders.map((name) => `${fileName(name)}/`).join('');
-      const ending = `.${fileName(facts.extension)}`;
-      const name = fileName(dataset.name);
+      if (!hasReadableContent(facts)) return [];
+      const above = folders.map((name) => `${sanitizePathSegment(name)}/`).join('');
+      const ending = `.${sanitizePathSegment(facts.extension)}`;
+      const name = sanitizePathSegment(dataset.name);
       return [{ view, id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
     });
     return sendZip(deps, reply, first.view, files, 'library');

@@ -1,43 +1,47 @@
 /** Routes for library folders and their direct contents: /api/folders. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { datasetsIn } from '../../data/collections/places.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import { isUpload } from '../../data/datasets/job-state.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
 import type { CopySource } from '../../data/libraries/dataset-copies.js';
-import { foldersByParent, type OwnedFolder, pathOf } from '../../data/libraries/libraries.js';
-import { inertText, originalText } from '../../formats/markup/inert-text.js';
-import { requireCaller } from '../http/auth.js';
+import {
+  getLibraryFolderPath,
+  groupFoldersByParent,
+  type LibraryFolderWithView,
+} from '../../data/libraries/libraries.js';
+import { escapeActiveMarkup, unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, flag, parse, whole } from '../http/validation.js';
+import { booleanParam, entityId, integerParam, parse } from '../http/validation.js';
 import {
-  copiedDataset,
-  type FolderItem,
-  fileItem,
   folderDetails,
-  folderId,
-  folderItem,
+  type LibraryFolderItem,
+  serializeLibraryAssociation,
+  serializeLibraryFileRow,
+  serializeLibraryFolderRow,
+  toApiFolderId,
 } from '../serializers/library.js';
-import { rightsOf, undeletion } from './libraries.js';
-import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
+import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
+import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
 
-const text = z.string().overwrite(originalText).max(16_384).nullish();
+const text = z.string().overwrite(unescapeActiveMarkup).max(16_384).nullish();
 const creation = z.object({ name: z.string().max(1024), description: text });
 const change = z.object({ name: z.string().max(1024).nullish(), description: text });
 
 const sortFields = ['name', 'description', 'type', 'size', 'update_time'] as const;
 const contentsQuery = z.object({
-  include_deleted: flag.optional(),
+  include_deleted: booleanParam.optional(),
   search_text: z.string().max(1000).optional(),
   order_by: z.enum(sortFields).optional().catch(undefined),
   sort_by: z.enum(sortFields).optional().catch(undefined),
-  sort_desc: flag.optional(),
-  limit: whole({ min: 0, max: 10_000 }).optional(),
-  offset: whole({ min: 0, max: 1_000_000 }).optional(),
+  sort_desc: booleanParam.optional(),
+  limit: integerParam({ min: 0, max: 10_000 }).optional(),
+  offset: integerParam({ min: 0, max: 1_000_000 }).optional(),
 });
 
-export const copyBody = z.object({
+export const libraryCopyBodySchema = z.object({
   from_hda_id: entityId.nullish(),
   from_hdca_id: entityId.nullish(),
   ldda_message: z.string().max(4096).nullish(),
@@ -47,7 +51,7 @@ export const copyBody = z.object({
  * Parses a library folder id: 16 hex digits with an optional "F" prefix.
  * @throws `api/malformed-id`
  */
-export function folderIdIn(given: unknown): string {
+export function parseLibraryFolderId(given: unknown): string {
   if (typeof given === 'string' && /^F?[0-9a-f]{16}$/.test(given)) return given.slice(-16);
   throw apiErrors('malformed-id', { id: String(given).slice(0, 64) });
 }
@@ -60,15 +64,17 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   const { libraries, accounts, datasets } = deps;
 
   const one = (request: FastifyRequest) =>
-    libraries.folder(request.caller, folderIdIn((request.params as Record<string, unknown>).id));
+    libraries.folder(request.caller, parseLibraryFolderId((request.params as Record<string, unknown>).id));
 
-  app.get('/api/folders/:id', async (request) => details(await one(request)));
+  app.get('/api/folders/:id', async (request) => getLibraryFolderDetails(await one(request)));
 
   app.post('/api/folders/:id', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const { name, description } = parse(creation, request.body);
-    const parent = folderIdIn((request.params as Record<string, unknown>).id);
-    return details(await libraries.createFolder(caller, parent, { name, description: description ?? undefined }));
+    const parent = parseLibraryFolderId((request.params as Record<string, unknown>).id);
+    return getLibraryFolderDetails(
+      await libraries.createFolder(caller, parent, { name, description: description ?? undefined }),
+    );
   });
 
   for (const method of ['PUT', 'PATCH'] as const) {
@@ -76,37 +82,37 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
       method,
       url: '/api/folders/:id',
       handler: async (request) => {
-        const caller = requireCaller(request);
+        const caller = requireAuthenticated(request);
         const { name, description } = parse(change, request.body);
         const update = { name: name ?? undefined, description: description ?? undefined };
-        return details(await libraries.updateFolder(caller, await one(request), update));
+        return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), update));
       },
     });
   }
 
   app.delete('/api/folders/:id', async (request) => {
-    const caller = requireCaller(request);
-    const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
-    return details(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
+    const caller = requireAuthenticated(request);
+    const { undelete } = { ...parse(undeleteFlagSchema, request.query), ...parse(undeleteFlagSchema, request.body) };
+    return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
   });
 
-  const permissions = ({ view, folder }: OwnedFolder) => ({
-    modify_folder_role_list: namedRoles(accounts, view, folder.modify),
-    manage_folder_role_list: namedRoles(accounts, view, folder.manage),
-    add_library_item_role_list: namedRoles(accounts, view, folder.add),
+  const permissions = ({ view, folder }: LibraryFolderWithView) => ({
+    modify_folder_role_list: toRoleNameIdPairs(accounts, view, folder.modify),
+    manage_folder_role_list: toRoleNameIdPairs(accounts, view, folder.manage),
+    add_library_item_role_list: toRoleNameIdPairs(accounts, view, folder.add),
   });
 
   app.get('/api/folders/:id/permissions', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const owned = await one(request);
     libraries.require(caller, owned.view, owned.folder, 'manage', 'see the permissions');
-    return availableRoles(accounts, caller, request.query) ?? permissions(owned);
+    return listAvailableRoles(accounts, caller, request.query) ?? permissions(owned);
   });
 
   app.post('/api/folders/:id/permissions', async (request) => {
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const owned = await one(request);
-    const { add, modify, manage } = givenRoles(accounts, owned.view, caller, request.query, request.body);
+    const { add, modify, manage } = parseLibraryPermissions(accounts, owned.view, caller, request.query, request.body);
     return permissions(await libraries.updateFolder(caller, owned, { add, modify, manage }));
   });
 
@@ -115,20 +121,23 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
     const owned = await one(request);
     const query = parse(contentsQuery, request.query);
     const { view, library, folder } = owned;
-    const can = rightsOf(libraries, caller, owned, folder);
+    const can = getLibraryItemRights(libraries, caller, owned, folder);
     const isShown = (deleted: boolean | undefined) => !deleted || (Boolean(query.include_deleted) && can.modify);
     const words = query.search_text?.toLowerCase() ?? '';
     const fits = (...texts: (string | undefined)[]) => texts.some((one) => one?.toLowerCase().includes(words));
-    const folders = (foldersByParent(view).get(folder.id) ?? [])
+    const folders = (groupFoldersByParent(view).get(folder.id) ?? [])
       .filter((one) => isShown(one.deleted) && fits(one.name, one.description))
-      .map((one): FolderItem => folderItem({ ...owned, folder: one }, rightsOf(libraries, caller, owned, one)));
+      .map(
+        (one): LibraryFolderItem =>
+          serializeLibraryFolderRow({ ...owned, folder: one }, getLibraryItemRights(libraries, caller, owned, one)),
+      );
     const files = view
       .items(folder.id)
       .datasets.filter((one) => isShown(one.deleted) && fits(one.name, one.message, one.info))
       .filter((one) => libraries.mayRead(caller, view, one))
-      .map((one): FolderItem => {
-        const rights = rightsOf(libraries, caller, owned, one);
-        return fileItem(datasets.facts(view, one), caller.account, rights);
+      .map((one): LibraryFolderItem => {
+        const rights = getLibraryItemRights(libraries, caller, owned, one);
+        return serializeLibraryFileRow(datasets.facts(view, one), caller.account, rights);
       });
     const by = compare(query.order_by ?? query.sort_by ?? 'name', query.sort_desc ?? false);
     const all = [...folders.sort(by), ...files.sort(by)];
@@ -137,8 +146,8 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
       metadata: {
         parent_library_id: library.id,
         folder_name: folder.name,
-        folder_description: inertText(folder.description ?? ''),
-        full_path: pathOf(view, folder).map(({ id, name }) => [folderId(id), name]),
+        folder_description: escapeActiveMarkup(folder.description ?? ''),
+        full_path: getLibraryFolderPath(view, folder).map(({ id, name }) => [toApiFolderId(id), name]),
         total_rows: all.length,
         can_add_library_item: can.add,
         can_modify_folder: can.modify,
@@ -148,9 +157,9 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.post('/api/folders/:id/contents', async (request) => {
-    const caller = requireCaller(request);
-    const folder = folderIdIn((request.params as Record<string, unknown>).id);
-    const copied = await copyIntoLibrary(deps, caller, folder, parse(copyBody, request.body));
+    const caller = requireAuthenticated(request);
+    const folder = parseLibraryFolderId((request.params as Record<string, unknown>).id);
+    const copied = await copyIntoLibrary(deps, caller, folder, parse(libraryCopyBodySchema, request.body));
     if (copied === undefined) {
       throw apiErrors('bad-parameter', { parameter: 'from_hda_id', reason: 'is missing' });
     }
@@ -170,7 +179,7 @@ export async function copyIntoLibrary(
   }: Pick<ApiDeps, 'libraries' | 'histories' | 'datasets' | 'datatypes'> & Partial<Pick<ApiDeps, 'jobs' | 'clock'>>,
   caller: Caller,
   folder: string,
-  { from_hda_id: dataset, from_hdca_id: collection, ldda_message: message }: z.output<typeof copyBody>,
+  { from_hda_id: dataset, from_hdca_id: collection, ldda_message: message }: z.output<typeof libraryCopyBodySchema>,
 ) {
   if (!dataset && !collection) return undefined;
   const place = await libraries.target(caller, folder);
@@ -192,13 +201,13 @@ export async function copyIntoLibrary(
     if (caller.view) await uploaded(caller.view, caller.view.get('collection', collection)?.job);
     const record = caller.view?.get('collection', collection);
     if (caller.view === undefined || record === undefined) throw datasetErrors('not-found', { id: collection });
-    for (const one of datasetsIn(caller.view, record))
+    for (const one of iterateCollectionDatasets(caller.view, record))
       sources.push({ view: caller.view, record: one, mayRead: () => true });
   }
   const copies = (await libraries.addCopies(place, sources, message ?? '')).map((record) => {
     const facts = datasets.facts(place.view, record);
     const className = datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data';
-    return copiedDataset({ ...place, dataset: record }, facts, className);
+    return serializeLibraryAssociation({ ...place, dataset: record }, facts, className);
   });
   return dataset ? copies[0] : copies;
 }
@@ -210,7 +219,7 @@ async function waitForUpload(
   id = '',
 ): Promise<void> {
   const job = view.get('job', id);
-  if (job === undefined || job.outcome || !isUpload(job)) return;
+  if (job === undefined || job.outcome || !isUploadJob(job)) return;
   await new Promise<void>((resolve) => {
     const end = () => {
       stopListening();
@@ -222,20 +231,20 @@ async function waitForUpload(
   });
 }
 
-export function details(owned: OwnedFolder) {
+export function getLibraryFolderDetails(owned: LibraryFolderWithView) {
   const { view, folder } = owned;
-  const folders = foldersByParent(view).get(folder.id) ?? [];
+  const folders = groupFoldersByParent(view).get(folder.id) ?? [];
   return folderDetails(owned, folders.length + view.items(folder.id).datasets.length);
 }
 
 function compare(field: (typeof sortFields)[number], isDescending: boolean) {
-  const sortedBy = (item: FolderItem): string | number => {
+  const sortedBy = (item: LibraryFolderItem): string | number => {
     if (field === 'size') return item.type === 'file' ? item.raw_size : 0;
     if (field === 'type') return item.type === 'file' ? item.file_ext : '';
     if (field === 'description') return (item.type === 'file' ? item.message : item.description) ?? '';
     return item[field];
   };
-  return (one: FolderItem, other: FolderItem): number => {
+  return (one: LibraryFolderItem, other: LibraryFolderItem): number => {
     const [a, b] = [sortedBy(one), sortedBy(other)];
     const order = typeof a === 'number' ? a - Number(b) : a.localeCompare(String(b));
     return isDescending ? -order : order;

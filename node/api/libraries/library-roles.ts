@@ -1,25 +1,25 @@
 /** Parses and serialises the role permissions of libraries, library folders and library datasets. */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { nameOfRole, roleList } from '../histories/sharing.js';
+import { getRoleDisplayName, roleIdListSchema } from '../histories/sharing.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { parse, whole } from '../http/validation.js';
-import { choosableRoles } from '../users/roles.js';
+import { integerParam, parse } from '../http/validation.js';
+import { listSelectableRoles } from '../users/roles.js';
 
 const lists = z.object({
   action: z.enum(['set_permissions', 'remove_restrictions', 'make_private']).nullish(),
-  'access_ids[]': roleList.optional(),
-  'add_ids[]': roleList.optional(),
-  'modify_ids[]': roleList.optional(),
-  'manage_ids[]': roleList.optional(),
-  LIBRARY_ACCESS_in: roleList.optional(),
-  LIBRARY_ADD_in: roleList.optional(),
-  LIBRARY_MODIFY_in: roleList.optional(),
-  LIBRARY_MANAGE_in: roleList.optional(),
+  'access_ids[]': roleIdListSchema.optional(),
+  'add_ids[]': roleIdListSchema.optional(),
+  'modify_ids[]': roleIdListSchema.optional(),
+  'manage_ids[]': roleIdListSchema.optional(),
+  LIBRARY_ACCESS_in: roleIdListSchema.optional(),
+  LIBRARY_ADD_in: roleIdListSchema.optional(),
+  LIBRARY_MODIFY_in: roleIdListSchema.optional(),
+  LIBRARY_MANAGE_in: roleIdListSchema.optional(),
 });
 
-export interface GivenRoles {
+export interface LibraryPermissionRequest {
   action: 'set_permissions' | 'remove_restrictions' | 'make_private' | undefined;
   access: string[];
   add: string[];
@@ -31,13 +31,13 @@ export interface GivenRoles {
  * Parses the role lists of a library permissions request. As in Galaxy, an omitted list is treated as empty.
  * @throws `api/bad-parameter` for an unknown role
  */
-export function givenRoles(
+export function parseLibraryPermissions(
   accounts: ApiDeps['accounts'],
   view: AccountView,
   caller: Caller,
   query: unknown,
   body: unknown,
-): GivenRoles {
+): LibraryPermissionRequest {
   const given = parse(lists, { ...(query as object), ...(body as object | null | undefined) });
   const roles = {
     access: given['access_ids[]'] ?? given.LIBRARY_ACCESS_in ?? [],
@@ -58,26 +58,26 @@ export function givenRoles(
 }
 
 /** Serialises role ids as Galaxy's [name, id] pairs. */
-export function namedRoles(
+export function toRoleNameIdPairs(
   accounts: ApiDeps['accounts'],
   view: AccountView,
   ids: readonly string[] | undefined,
 ): string[][] {
-  return (ids ?? []).map((id) => [nameOfRole(accounts, view, id), id]);
+  return (ids ?? []).map((id) => [getRoleDisplayName(accounts, view, id), id]);
 }
 
 const scopeQuery = z.object({
   scope: z.enum(['current', 'available']).nullish(),
-  page: whole({ min: 1, max: 100_000 }).optional(),
-  page_limit: whole({ min: 1, max: 1000 }).optional(),
+  page: integerParam({ min: 1, max: 100_000 }).optional(),
+  page_limit: integerParam({ min: 1, max: 1000 }).optional(),
   q: z.string().max(255).optional(),
 });
 
 /** Returns a page of selectable roles if the query has `scope=available`, or else undefined. */
-export function availableRoles(accounts: ApiDeps['accounts'], caller: Caller, query: unknown) {
+export function listAvailableRoles(accounts: ApiDeps['accounts'], caller: Caller, query: unknown) {
   const { scope, page = 1, page_limit: limit = 10, q = '' } = parse(scopeQuery, query);
   if (scope !== 'available') return undefined;
-  const found = choosableRoles(accounts, caller.view).filter(({ name }) =>
+  const found = listSelectableRoles(accounts, caller.view).filter(({ name }) =>
     name.toLowerCase().includes(q.toLowerCase()),
   );
   const roles = found.slice((page - 1) * limit, page * limit).map(({ id, name, type }) => ({ id, name, type }));

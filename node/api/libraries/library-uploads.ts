@@ -4,24 +4,30 @@
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { type FileSource, type FolderSource, sourcePlace } from '../../data/file-sources/file-sources.js';
-import { entryAt } from '../../data/file-sources/source-folder.js';
-import type { FetchItem, FetchSubmission } from '../../jobs/job.js';
-import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
+import { type FileSource, type FolderSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
+import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
+import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import type { LibraryDestination } from '../uploads/fetch-request.js';
-import { fileAt, filesIn, placeOfPath, type ServerFile, tooManyFiles } from '../uploads/server-files.js';
-import { folderIdIn } from './library-folders.js';
+import {
+  findFileSourceForPath,
+  listFileSourceFolder,
+  type ServerFile,
+  tooManyFilesError,
+  toServerFile,
+} from '../uploads/server-files.js';
+import { parseLibraryFolderId } from './library-folders.js';
 
 /** Prepares a fetch job into a library, creating the library if requested. `folders` has each item's folder path. */
-export async function intoLibrary(
+export async function prepareLibraryFetch(
   { libraries, accounts }: Pick<ApiDeps, 'libraries' | 'accounts'>,
   caller: Caller & { account: string },
   destination: LibraryDestination,
-  items: readonly FetchItem[],
+  items: readonly UploadJobItem[],
   folders: readonly (readonly string[])[],
-): Promise<{ owner: AccountView; submission: FetchSubmission }> {
+): Promise<{ owner: AccountView; submission: UploadJobSubmission }> {
   let target: string;
   if (destination.type === 'library') {
     if (!caller.admin) throw apiErrors('admin-needed');
@@ -30,7 +36,7 @@ export async function intoLibrary(
     const { name, description, synopsis } = destination;
     const texts = { description: description ?? undefined, synopsis: synopsis ?? undefined };
     target = (await libraries.create(caller.account, { name, ...texts })).library.root;
-  } else target = folderIdIn(destination.library_folder_id);
+  } else target = parseLibraryFolderId(destination.library_folder_id);
   const place = await libraries.target(caller, target);
   const ids = await libraries.foldersAt(place, folders);
   const placed = items.map((item, index) => ({ ...item, history: ids[index] }));
@@ -49,7 +55,7 @@ interface ServerImportRequest {
  * Lists the server files that a library upload names. Returns undefined for other kinds of upload.
  * @throws `api/admin-needed`, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
-export async function serverFiles(
+export async function listServerImportFiles(
   { options, clock }: Pick<ApiDeps, 'options' | 'clock'>,
   { admin }: Pick<Caller, 'admin'>,
   request: ServerImportRequest,
@@ -61,16 +67,22 @@ export async function serverFiles(
     .map((line) => line.trim())
     .filter((line) => line !== '');
   if (lines.length === 0) throw uploadErrors('bad-request', { reason: 'no server path was given' });
-  if (lines.length > FETCH_ITEMS_MAX) throw tooManyFiles();
+  if (lines.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
   // Use only local folder sources, because remote sources have no path on this machine.
   const sources: readonly FileSource[] = options['uploads.fileSources'];
   const folders = sources.filter((source): source is FolderSource => 'folder' in source);
   const found: ServerFile[] = [];
   for (const line of lines) {
-    const place = isFolder ? sourcePlace(folders, `gxfiles://${line.replace(/^\/+/, '')}`) : placeOfPath(folders, line);
-    const isWhole = (await entryAt(place)).isFolder;
-    found.push(...(isWhole ? await filesIn({ clock }, place, request.preserve_dirs ?? false) : [fileAt(place)]));
-    if (found.length > FETCH_ITEMS_MAX) throw tooManyFiles();
+    const place = isFolder
+      ? parseFileSourceUri(folders, `gxfiles://${line.replace(/^\/+/, '')}`)
+      : findFileSourceForPath(folders, line);
+    const isWhole = (await statFileSourcePath(place)).isFolder;
+    found.push(
+      ...(isWhole
+        ? await listFileSourceFolder({ clock }, place, request.preserve_dirs ?? false)
+        : [toServerFile(place)]),
+    );
+    if (found.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
   }
   if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
   return found;

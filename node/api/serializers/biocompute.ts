@@ -7,10 +7,16 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { toolAddress } from '../../toolbox/tool-address.js';
-import { type Invocation, jobsIn, outputOf, outputsOf, withInner } from '../../workflows/invocations/progress.js';
-import { versionsOf } from '../../workflows/versions.js';
-import { jobParams, toolOf } from './job.js';
+import { parseShedToolId } from '../../toolbox/tool-address.js';
+import {
+  flattenInvocations,
+  getExistingStepJobs,
+  getToolStepOutputs,
+  type Invocation,
+  resolveStepOutput,
+} from '../../workflows/invocations/progress.js';
+import { listWorkflowVersions } from '../../workflows/versions.js';
+import { findToolForJob, jobParams } from './job.js';
 
 const SPECIFICATION = 'https://w3id.org/ieee/ieee-2791-schema/2791object.json';
 
@@ -28,14 +34,17 @@ interface ExecutedStep {
   outputs: InvocationInput[];
 }
 
-export function biocomputeObject(invocation: Invocation, { site, toolbox, datatypes }: BiocomputeDeps): JsonObject {
+export function buildBioComputeObject(
+  invocation: Invocation,
+  { site, toolbox, datatypes }: BiocomputeDeps,
+): JsonObject {
   const { view, record, definition } = invocation;
-  const executed = withInner(invocation).flatMap(listExecutedSteps);
+  const executed = flattenInvocations(invocation).flatMap(listExecutedSteps);
   const toUris = (given: readonly InvocationInput[]) => given.flatMap((one) => toUriObject(view, one, site) ?? []);
   const typeOf = (extension: string | undefined) => datatypes.get(extension ?? '')?.mimetype ?? 'text/plain';
   const marked = definition.steps.flatMap((step, index) =>
     step.outputs.flatMap(({ output }) => {
-      const result = outputOf(invocation, index, output);
+      const result = resolveStepOutput(invocation, index, output);
       return result.is === 'known' ? [result.value] : [];
     }),
   );
@@ -55,7 +64,7 @@ export function biocomputeObject(invocation: Invocation, { site, toolbox, dataty
       keywords: definition.tags,
       platform: ['Galaxy'],
       pipeline_steps: executed.map(({ job, outputs }, index) => {
-        const tool = toolOf(toolbox, job);
+        const tool = findToolForJob(toolbox, job);
         return {
           step_number: index + 1,
           name: tool?.name ?? job.tool,
@@ -98,10 +107,10 @@ export function biocomputeObject(invocation: Invocation, { site, toolbox, dataty
 
 function listExecutedSteps(invocation: Invocation): ExecutedStep[] {
   return invocation.definition.steps.flatMap(({ tool }, index) => {
-    const [first = ''] = jobsIn(invocation, index);
+    const [first = ''] = getExistingStepJobs(invocation, index);
     const job = invocation.view.get('job', first);
     return job
-      ? [{ job, tool: tool?.id ?? job.tool, outputs: [...(outputsOf(invocation, index)?.values() ?? [])] }]
+      ? [{ job, tool: tool?.id ?? job.tool, outputs: [...(getToolStepOutputs(invocation, index)?.values() ?? [])] }]
       : [];
   });
 }
@@ -110,7 +119,7 @@ function listExecutedSteps(invocation: Invocation): ExecutedStep[] {
 function prerequisites(executed: readonly ExecutedStep[]): JsonObject[] {
   const known = new Map<string, JsonObject>();
   for (const { job, tool } of executed) {
-    const uri = toolAddress(tool) ? `https://${tool}` : `gxstocktools://${encodeURIComponent(job.tool)}`;
+    const uri = parseShedToolId(tool) ? `https://${tool}` : `gxstocktools://${encodeURIComponent(job.tool)}`;
     known.set(`${job.tool} ${job.toolVersion}`, { name: job.tool, version: job.toolVersion, uri: { uri } });
   }
   return [...known.values()];
@@ -125,6 +134,6 @@ function toUriObject(view: AccountView, item: InvocationInput, site: string): Js
 
 /** Returns the invoked workflow's version number, counted from 0 as in Galaxy. */
 function versionNumber(view: AccountView, { record }: Invocation): string {
-  const number = versionsOf(view, record.workflow).findIndex(({ id }) => id === record.version);
+  const number = listWorkflowVersions(view, record.workflow).findIndex(({ id }) => id === record.version);
   return `${Math.max(0, number)}.0`;
 }

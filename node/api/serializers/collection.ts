@@ -1,20 +1,20 @@
 /** Serialises dataset collections for Galaxy's API. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
-import { creationTime } from '../../../protocol/account/records.js';
-import type { ElementFacts } from '../../data/collections/collections.js';
-import type { CollectionFacts, ItemFacts } from '../../data/datasets/facts.js';
-import { type DatasetFacts, SETTLED } from '../../data/datasets/facts.js';
-import { inertText } from '../../formats/markup/inert-text.js';
+import { getCreationTime } from '../../../protocol/account/records.js';
+import type { CollectionElementInfo } from '../../data/collections/collections.js';
+import type { CollectionInfo, HistoryItemInfo } from '../../data/datasets/item-info.js';
+import { type DatasetInfo, TERMINAL_DATASET_STATES } from '../../data/datasets/item-info.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { datasetSummary, type HDASummary } from './dataset.js';
-import { galaxyTime } from './time.js';
+import { formatGalaxyTime } from './time.js';
 
 export type HDCASummary = components['schemas']['HDCASummary'];
 export type HDCADetailed = components['schemas']['HDCADetailed'];
 type Element = components['schemas']['DCESummary'];
 type JobStateSummary = components['schemas']['HDCJobStateSummary'];
 
-export function collectionSummary(facts: CollectionFacts): HDCASummary {
+export function collectionSummary(facts: CollectionInfo): HDCASummary {
   const { record, population } = facts;
   const url = `/api/histories/${record.history}/contents/dataset_collections/${facts.id}`;
   return {
@@ -26,7 +26,7 @@ export function collectionSummary(facts: CollectionFacts): HDCASummary {
     type: 'collection',
     type_id: `dataset_collection-${facts.id}`,
     hid: facts.hid,
-    name: inertText(record.name),
+    name: escapeActiveMarkup(record.name),
     history_id: record.history,
     collection_type: record.collectionType,
     element_count: record.elements.length,
@@ -41,20 +41,20 @@ export function collectionSummary(facts: CollectionFacts): HDCASummary {
     deleted: facts.deleted,
     visible: facts.visible,
     tags: [...facts.tags],
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(facts.updatedAt),
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(facts.updatedAt),
     url,
     contents_url: contentsUrl(facts.id, facts.id),
   };
 }
 
 /** Identifies the jobs behind a collection. An implicit collection's own id names its job group in `GET /api/jobs`. */
-function jobSource({ record }: CollectionFacts): Pick<HDCASummary, 'job_source_id' | 'job_source_type'> {
+function jobSource({ record }: CollectionInfo): Pick<HDCASummary, 'job_source_id' | 'job_source_type'> {
   if (record.implicit) return { job_source_id: record.id, job_source_type: 'ImplicitCollectionJobs' };
   return { job_source_id: record.job ?? null, job_source_type: record.job === undefined ? null : 'Job' };
 }
 
-function jobStateSummary({ jobs }: CollectionFacts): JobStateSummary {
+function jobStateSummary({ jobs }: CollectionInfo): JobStateSummary {
   const summary: JobStateSummary = { ...NO_JOBS };
   for (const [state, count] of Object.entries(jobs)) {
     summary.all_jobs += count;
@@ -84,8 +84,8 @@ const NO_JOBS: JobStateSummary = {
 
 /** Serialises a collection with its elements. The extra `state` field is for planemo, which checks uploads with it. */
 export function collectionDetailed(
-  facts: CollectionFacts,
-  elements: readonly ElementFacts[],
+  facts: CollectionInfo,
+  elements: readonly CollectionElementInfo[],
 ): HDCADetailed & { state: string } {
   return {
     ...collectionSummary(facts),
@@ -98,7 +98,7 @@ export function collectionDetailed(
 }
 
 /** Serialises a collection element. `outer` is the id of the top-level collection in the history. */
-export function collectionElement(element: ElementFacts, outer: string, sheet?: SampleSheet): Element {
+export function collectionElement(element: CollectionElementInfo, outer: string, sheet?: SampleSheet): Element {
   const { dataset, collection } = element;
   return {
     id: element.id,
@@ -116,8 +116,8 @@ export function collectionElement(element: ElementFacts, outer: string, sheet?: 
 }
 
 function innerCollection(
-  facts: CollectionFacts,
-  elements: readonly ElementFacts[],
+  facts: CollectionInfo,
+  elements: readonly CollectionElementInfo[],
   outer: string,
 ): components['schemas']['DCObject'] {
   return {
@@ -138,11 +138,14 @@ function contentsUrl(outer: string, id: string): string {
   return `/api/dataset_collections/${outer}/contents/${id}`;
 }
 
-function isPopulated({ population, states }: CollectionFacts): boolean {
-  return population.is === 'ok' && Object.keys(states).every((state) => SETTLED.has(state as DatasetFacts['state']));
+function isPopulated({ population, states }: CollectionInfo): boolean {
+  return (
+    population.is === 'ok' &&
+    Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as DatasetInfo['state']))
+  );
 }
 
-function elementObject(facts: DatasetFacts): NonNullable<Element['object']> {
+function elementObject(facts: DatasetInfo): NonNullable<Element['object']> {
   return Object.assign(datasetSummary(facts), {
     model_class: 'HistoryDatasetAssociation',
     hda_ldda: 'hda',
@@ -153,6 +156,6 @@ function elementObject(facts: DatasetFacts): NonNullable<Element['object']> {
   } as const);
 }
 
-export function itemSummary(item: ItemFacts): HDASummary | HDCASummary {
+export function historyItemSummary(item: HistoryItemInfo): HDASummary | HDCASummary {
   return item.kind === 'dataset' ? datasetSummary(item) : collectionSummary(item);
 }

@@ -2,8 +2,8 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { HASH_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { checksumsOf } from '../../data/datasets/checksums.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { getKnownChecksums } from '../../data/datasets/checksums.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
 
 type StorageDetails = components['schemas']['DatasetStorageDetails'];
 type DatasetHash = components['schemas']['DatasetHash'];
@@ -14,19 +14,19 @@ const CHAIN_MAX = 100;
 
 const UNCOUNTED = { name: 'this Galaxy', description: 'No information about copies of this dataset is available.' };
 
-export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED, hasQuota = false): StorageDetails {
+export function storageDetails(facts: DatasetInfo, copies = UNCOUNTED, hasQuota = false): StorageDetails {
   const linked = facts.content?.linked;
   return {
     ...(linked ? storageOfLink(linked) : { object_store_id: 'blobs', ...copies }),
     percent_used: null,
     dataset_state: facts.state,
     hashes: [
-      ...hashesOf(facts),
+      ...serializeDatasetHashes(facts),
       ...(facts.content?.files ?? [])
         .filter(({ role }) => role === 'primary')
         .map(({ blob }) => ({ hash_function: 'CID', hash_value: blob })),
     ],
-    sources: sourcesOf(facts),
+    sources: serializeDatasetSources(facts),
     shareable: true,
     relocatable: false,
     private: false,
@@ -35,8 +35,8 @@ export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED, hasQuota
   };
 }
 
-export function hashesOf(facts: Pick<DatasetFacts, 'id' | 'content' | 'record'>): DatasetHash[] {
-  return checksumsOf(facts).map(({ algorithm, value, path = null }) => ({
+export function serializeDatasetHashes(facts: Pick<DatasetInfo, 'id' | 'content' | 'record'>): DatasetHash[] {
+  return getKnownChecksums(facts).map(({ algorithm, value, path = null }) => ({
     model_class: 'DatasetHash',
     id: facts.id,
     hash_function: HASH_NAMES[algorithm],
@@ -45,7 +45,7 @@ export function hashesOf(facts: Pick<DatasetFacts, 'id' | 'content' | 'record'>)
   }));
 }
 
-export function sourcesOf({ id, content }: Pick<DatasetFacts, 'id' | 'content'>): DatasetSource[] {
+export function serializeDatasetSources({ id, content }: Pick<DatasetInfo, 'id' | 'content'>): DatasetSource[] {
   const uri = content?.origin?.uri;
   return uri === undefined ? [] : [{ id, source_uri: uri, extra_files_path: null, transform: null }];
 }
@@ -58,7 +58,7 @@ function storageOfLink({ nodeName, uri }: LinkedFile) {
   };
 }
 
-export function inheritanceChain(view: Pick<AccountView, 'account' | 'get'>, facts: DatasetFacts): ChainEntry[] {
+export function getDatasetCopyChain(view: Pick<AccountView, 'account' | 'get'>, facts: DatasetInfo): ChainEntry[] {
   const chain: ChainEntry[] = [];
   let from = facts.record.copiedFrom;
   while (from !== undefined && chain.length < CHAIN_MAX) {
@@ -71,7 +71,7 @@ export function inheritanceChain(view: Pick<AccountView, 'account' | 'get'>, fac
   return chain;
 }
 
-export function extraFiles(facts: DatasetFacts): { class: 'File'; path: string }[] {
+export function listDatasetExtraFiles(facts: DatasetInfo): { class: 'File'; path: string }[] {
   const files = facts.content?.files ?? [];
   return files.filter(({ role }) => role === 'extra').map(({ path }) => ({ class: 'File', path }));
 }

@@ -1,7 +1,11 @@
 /** The forms of the client's page "Edit Dataset Attributes", one list of inputs for each of its tabs. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { type Attribute, attributesOf, columnsOf } from '../../data/datasets/attributes.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
+import {
+  type EditableAttribute,
+  getDatasetColumnCount,
+  getEditableAttributes,
+} from '../../data/datasets/attributes.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 
 type Option = [label: string, value: string];
@@ -18,7 +22,7 @@ interface Input {
   options?: Option[];
 }
 
-export interface DatasetForms {
+export interface DatasetEditForms {
   display_name: string;
   dataset_id: string;
   message: string | null;
@@ -34,18 +38,18 @@ export interface DatasetForms {
   permission_disable: boolean;
 }
 
-export const NO_CONVERSION = 'This page cannot convert a dataset to another datatype.';
+export const CONVERSION_UNSUPPORTED_MESSAGE = 'This page cannot convert a dataset to another datatype.';
 /** Maximum number of options in a column selector. */
 const COLUMNS_OFFERED_MAX = 250;
 /** Number of columns to offer when the dataset's column count is unknown. */
 const COLUMNS_UNKNOWN = 12;
 
-export function datasetForms(
-  facts: DatasetFacts,
+export function buildDatasetEditForms(
+  facts: DatasetInfo,
   datatypes: Pick<Datatypes, 'get' | 'all'>,
   builds: readonly Option[],
   permissions: Input[],
-): DatasetForms {
+): DatasetEditForms {
   const isReady = facts.content !== undefined;
   return {
     display_name: facts.record.name,
@@ -64,7 +68,7 @@ export function datasetForms(
         help: 'Notes on this dataset. They are shown with it when its history is viewed.',
       },
       { type: 'select', name: 'dbkey', label: 'Database/Build', ...chosenBuild(facts.genomeBuild, builds) },
-      ...attributesOf(facts.extension, datatypes).map((attribute) => attributeInput(attribute, facts)),
+      ...getEditableAttributes(facts.extension, datatypes).map((attribute) => attributeInput(attribute, facts)),
     ],
     metadata_disable: !isReady,
     datatype_inputs: [
@@ -78,7 +82,7 @@ export function datasetForms(
       },
     ],
     datatype_disable: !isReady,
-    conversion_inputs: [notOffered('conversion_not_offered', NO_CONVERSION)],
+    conversion_inputs: [notOffered('conversion_not_offered', CONVERSION_UNSUPPORTED_MESSAGE)],
     conversion_disable: true,
     permission_inputs: permissions,
     permission_disable: false,
@@ -96,10 +100,10 @@ function chosenBuild(value: string, builds: readonly Option[]): Pick<Input, 'val
   return { value, options: known ? [...builds] : [[value, value], ...builds] };
 }
 
-function attributeInput({ name, label, kind, optional, usual }: Attribute, facts: DatasetFacts): Input {
+function attributeInput({ name, label, kind, optional, usual }: EditableAttribute, facts: DatasetInfo): Input {
   const value = facts.metadata[name] ?? usual ?? null;
   if (kind === 'count') return { type: 'integer', name, label, optional, value };
-  const known = columnsOf(facts) ?? COLUMNS_UNKNOWN;
+  const known = getDatasetColumnCount(facts) ?? COLUMNS_UNKNOWN;
   const last = Math.max(Math.min(known, COLUMNS_OFFERED_MAX), typeof value === 'number' ? value : 1);
   const names = Array.isArray(facts.metadata.column_names) ? facts.metadata.column_names : [];
   const options = Array.from({ length: last }, (_, index): Option => {

@@ -2,15 +2,15 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { creationTime } from '../../../protocol/account/records.js';
+import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
-import { isUpload } from '../../data/datasets/job-state.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { inertText } from '../../formats/markup/inert-text.js';
-import { hashesOf, sourcesOf } from './dataset-details.js';
-import { galaxyTime } from './time.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { serializeDatasetHashes, serializeDatasetSources } from './dataset-details.js';
+import { formatGalaxyTime } from './time.js';
 
 export type HDASummary = components['schemas']['HDASummary'];
 export type HDADetailed = components['schemas']['HDADetailed'];
@@ -18,31 +18,31 @@ export type HDADetailed = components['schemas']['HDADetailed'];
 /** Datatype-specific metadata fields, such as `metadata_columns`. */
 type MetadataFields = { [field: `metadata_${string}`]: JsonValue };
 
-export function datasetUrl(facts: DatasetFacts): string {
+export function datasetUrl(facts: DatasetInfo): string {
   return `/api/histories/${facts.record.history}/contents/${facts.id}`;
 }
 
-export function datasetSummary(facts: DatasetFacts): HDASummary {
+export function datasetSummary(facts: DatasetInfo): HDASummary {
   const { record } = facts;
   return {
     id: facts.id,
     // Unlike in Galaxy, a dataset and its history association are one record, so they share an id.
     dataset_id: facts.id,
     hid: facts.hid,
-    name: inertText(record.name),
+    name: escapeActiveMarkup(record.name),
     history_id: record.history,
     history_content_type: 'dataset',
     type: 'file',
     type_id: `dataset-${facts.id}`,
-    extension: inertText(facts.extension),
+    extension: escapeActiveMarkup(facts.extension),
     genome_build: facts.genomeBuild,
     state: facts.state,
     deleted: facts.deleted,
     purged: facts.purged,
     visible: facts.visible,
     tags: [...facts.tags],
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(facts.updatedAt),
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(facts.updatedAt),
     url: datasetUrl(facts),
     copied_from_ldda_id: null,
     object_store_id: null,
@@ -50,13 +50,13 @@ export function datasetSummary(facts: DatasetFacts): HDASummary {
 }
 
 /** Serialises a dataset in a shared history that the caller may not read, revealing nothing about its content. */
-export function datasetClosed(facts: DatasetFacts) {
+export function serializeRestrictedDataset(facts: DatasetInfo) {
   const { id, hid, name, history_id, history_content_type, state, deleted, visible } = datasetSummary(facts);
   return { accessible: false, id, hid, name, history_id, history_content_type, state, deleted, visible };
 }
 
 export function datasetDetailed(
-  facts: DatasetFacts,
+  facts: DatasetInfo,
   datatypes: Pick<Datatypes, 'get'>,
   owner: string,
 ): HDADetailed & MetadataFields {
@@ -70,7 +70,7 @@ export function datasetDetailed(
     model_class: 'HistoryDatasetAssociation',
     hda_ldda: 'hda',
     accessible: true,
-    annotation: inertText(record.annotation ?? null),
+    annotation: escapeActiveMarkup(record.annotation ?? null),
     copied_from_history_dataset_association_id: record.copiedFrom ?? null,
     copied_from_library_dataset_dataset_association_id: null,
     created_from_basename: content?.createdFrom ?? null,
@@ -80,22 +80,24 @@ export function datasetDetailed(
     display_types: [],
     download_url: `${url}/display`,
     drs_id: `hda-${facts.id}`,
-    file_ext: inertText(facts.extension),
+    file_ext: escapeActiveMarkup(facts.extension),
     file_size: facts.size,
-    hashes: hashesOf(facts),
+    hashes: serializeDatasetHashes(facts),
     meta_files: (content?.files ?? [])
       .filter(({ role }) => role === 'metadata')
       .map(({ path }) => ({
         file_type: path,
         download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
       })),
-    misc_blurb: inertText(facts.staysAt ? `stored only at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts))),
-    misc_info: inertText(facts.info),
-    peek: content ? peekHtml(facts.purged ? '' : content.peek, facts) : null,
+    misc_blurb: escapeActiveMarkup(
+      facts.staysAt ? `stored only at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts)),
+    ),
+    misc_info: escapeActiveMarkup(facts.info),
+    peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
     permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
-    rerunnable: facts.job !== undefined && !isUpload(facts.job),
+    rerunnable: facts.job !== undefined && !isUploadJob(facts.job),
     resubmitted: false,
-    sources: sourcesOf(facts),
+    sources: serializeDatasetSources(facts),
     uuid: record.uuid,
     validated_state: validation?.state ?? 'unknown',
     validated_state_message: validation?.message ?? null,
@@ -103,22 +105,22 @@ export function datasetDetailed(
 }
 
 /** Adds the tool's output name to a serialised output, as in the response of `POST /api/tools`. */
-export function namedOutput<T extends object>(output: T, outputName: string): T & { output_name: string } {
+export function withOutputName<T extends object>(output: T, outputName: string): T & { output_name: string } {
   return { ...output, output_name: outputName };
 }
 
-function metadataFields(facts: DatasetFacts): MetadataFields {
+function metadataFields(facts: DatasetInfo): MetadataFields {
   const fields: MetadataFields = { metadata_dbkey: facts.genomeBuild };
   for (const [name, value] of Object.entries(facts.metadata)) fields[`metadata_${name}`] = value;
   return fields;
 }
 
-function blurbOf(facts: DatasetFacts): string | null {
+function blurbOf(facts: DatasetInfo): string | null {
   return facts.state === 'queued' || facts.state === 'running' ? facts.state : null;
 }
 
 /** Renders a dataset's peek as an HTML table. All content is escaped, because the client inserts it as HTML. */
-export function peekHtml(peek: string, facts: Pick<DatasetFacts, 'metadata'>): string {
+export function renderDatasetPeek(peek: string, facts: Pick<DatasetInfo, 'metadata'>): string {
   const lines = peek.split('\n');
   if (lines.at(-1) === '') lines.pop();
   const columns = facts.metadata.columns;

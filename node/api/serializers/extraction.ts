@@ -1,13 +1,16 @@
 /** Serialises the jobs and inputs of a history that can be extracted into a workflow. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { Toolbox } from '../../toolbox/tool.js';
-import type { Origin } from '../../workflows/extractable.js';
-import { toolOf } from './job.js';
+import type { ExtractionCandidate } from '../../workflows/extractable.js';
+import { findToolForJob } from './job.js';
 
-export type ExtractionJob = components['schemas']['WorkflowExtractionJob'];
+export type WorkflowExtractionJob = components['schemas']['WorkflowExtractionJob'];
 
-export function extractionJob({ is, job, mapped, items }: Origin, toolbox: Pick<Toolbox, 'tool'>): ExtractionJob {
-  const tool = job && toolOf(toolbox, job);
+export function serializeExtractionJob(
+  { is, job, mapped, items }: ExtractionCandidate,
+  toolbox: Pick<Toolbox, 'tool'>,
+): WorkflowExtractionJob {
+  const tool = job && findToolForJob(toolbox, job);
   const isOther = tool !== undefined && tool.version !== job?.toolVersion;
   return {
     id: job?.id ?? null,

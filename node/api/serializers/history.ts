@@ -3,15 +3,15 @@ import { createHash } from 'node:crypto';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
   type AccountView,
-  creationTime,
+  getCreationTime,
   type HistoryRecord,
-  isVisitor,
-  type Records,
-  type ShownKind,
+  isAnonymousAccount,
+  type RecordsByKind,
+  type ShareableItemKind,
 } from '../../../protocol/account/records.js';
 import type { HistoryStats } from '../../data/histories/stats.js';
-import { inertText } from '../../formats/markup/inert-text.js';
-import { galaxyTime, niceSize } from './time.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { formatGalaxySize, formatGalaxyTime } from './time.js';
 
 export type HistorySummary = components['schemas']['HistorySummary'];
 export type HistoryDetailed = components['schemas']['HistoryDetailed'];
@@ -36,15 +36,15 @@ export function historySummary(record: HistoryRecord, stats: HistoryStats): Hist
   return {
     model_class: 'History',
     id: record.id,
-    name: inertText(record.name),
+    name: escapeActiveMarkup(record.name),
     deleted: record.purged || (record.deleted ?? false),
     purged: record.purged,
     archived: record.archived ?? false,
     published: record.published ?? false,
-    annotation: inertText(record.annotation ?? null),
+    annotation: escapeActiveMarkup(record.annotation ?? null),
     tags: record.tags ?? [],
     count: stats.count,
-    update_time: galaxyTime(stats.updatedAt),
+    update_time: formatGalaxyTime(stats.updatedAt),
     url: historyUrl(record.id),
     preferred_object_store_id: null,
   };
@@ -59,10 +59,10 @@ export function historyDetailed(
 ): HistoryDetailed & ClientHistory & { owner: boolean } {
   const ids: Partial<Record<string, string[]>> = stats.ids;
   const byState = Object.fromEntries(Object.keys(stats.states).map((state) => [state, ids[state] ?? []]));
-  return { ...historyWithoutIds(view, record, stats), state_ids: byState, owner: view.account === reader };
+  return { ...historyWithoutStateIds(view, record, stats), state_ids: byState, owner: view.account === reader };
 }
 
-export function historyWithoutIds(
+export function historyWithoutStateIds(
   view: AccountView,
   record: HistoryRecord,
   stats: HistoryStats,
@@ -74,13 +74,13 @@ export function historyWithoutIds(
   return {
     ...historySummary(record, stats),
     contents_url: `${historyUrl(record.id)}/contents`,
-    create_time: galaxyTime(creationTime(record)),
+    create_time: formatGalaxyTime(getCreationTime(record)),
     genome_build: record.genomeBuild ?? '?',
     importable: record.importable ?? false,
     slug,
     size: stats.size,
-    nice_size: niceSize(stats.size),
-    user_id: owner && isVisitor(owner) ? null : view.account,
+    nice_size: formatGalaxySize(stats.size),
+    user_id: owner && isAnonymousAccount(owner) ? null : view.account,
     username,
     username_and_slug: username !== null && slug !== null ? `u/${username}/h/${slug}` : null,
     email_hash: emailHash(owner?.email),
@@ -95,8 +95,8 @@ export function historyWithoutIds(
 }
 
 /** Serialises the sharing settings of a history, page, visualisation or workflow for its owner. */
-export function sharingStatus(view: AccountView, kind: ShownKind, id: string): SharingStatus {
-  const record = view.get(kind, id) as Records[ShownKind];
+export function sharingStatus(view: AccountView, kind: ShareableItemKind, id: string): SharingStatus {
+  const record = view.get(kind, id) as RecordsByKind[ShareableItemKind];
   const owner = view.get('account', view.account);
   const username = owner?.username ?? null;
   return {

@@ -3,39 +3,39 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
-  creationTime,
+  getCreationTime,
+  getLastChangeTime,
   type InvocationInput,
   type InvocationRecord,
-  lastChange,
 } from '../../../protocol/account/records.js';
-import { uuidOf } from '../../formats/uuid.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
 import type { JobService } from '../../jobs/job.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { isInput } from '../../workflows/check.js';
-import { withDefaultData } from '../../workflows/invocations/default-data.js';
-import { inputRules } from '../../workflows/invocations/input-rules.js';
+import { isInputStepType } from '../../workflows/check.js';
+import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
+import { getInputConstraints } from '../../workflows/invocations/input-rules.js';
 import {
+  deriveInvocationStepId,
+  flattenInvocations,
+  getAllInvocationJobs,
+  getExistingStepJobs,
+  getStepProgress,
+  getSubworkflowInvocation,
+  getToolStepOutputs,
   type Invocation,
-  innerOf,
-  invocationOf,
-  jobsIn,
-  jobsWithin,
-  outputOf,
-  outputsOf,
-  progressOf,
-  stepId,
-  withInner,
+  resolveInvocation,
+  resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
-import { definitionOf, newestVersions } from '../../workflows/versions.js';
-import { jobSummary, stateOf } from './job.js';
-import { galaxyTime } from './time.js';
+import { getLatestVersionIds, loadWorkflowDefinition } from '../../workflows/versions.js';
+import { getApiJobState, jobSummary } from './job.js';
+import { formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];
 export type InvocationSummary = Schemas['WorkflowInvocationCollectionView'];
 export type InvocationDetails = Schemas['WorkflowInvocationElementView'];
 export type InvocationStep = Schemas['InvocationStep'];
 type JobStates = Record<string, number>;
-export interface StepJobs {
+export interface StepJobsSummary {
   id: string;
   model: 'Job' | 'ImplicitCollectionJobs';
   populated_state: 'ok';
@@ -53,17 +53,17 @@ export function invocationState({ ended }: InvocationRecord, isNew = false): Inv
 export function invocationSummary(
   view: AccountView,
   record: InvocationRecord,
-  { isNew = false, newest = newestVersions(view) }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
+  { isNew = false, newest = getLatestVersionIds(view) }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
 ): InvocationSummary {
   return {
     id: record.id,
     model_class: 'WorkflowInvocation',
     workflow_id: getInvokedWorkflowId(view, record, newest),
     history_id: record.history,
-    uuid: uuidOf(record.id),
+    uuid: deriveDatasetUuid(record.id),
     state: invocationState(record, isNew),
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(lastChange(record)),
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(getLastChangeTime(record)),
     landing_uuid: null,
     on_complete: record.told ? [{ send_notification: {} }] : null,
   };
@@ -78,20 +78,20 @@ export function invocationDetails(
   const inputs: InvocationDetails['inputs'] = {};
   const parameters: InvocationDetails['input_step_parameters'] = {};
   for (const [index, step] of definition.steps.entries()) {
-    if (!isInput(step.type)) continue;
+    if (!isInputStepType(step.type)) continue;
     const given = record.inputs[index];
     const place = { workflow_step_id: workflowStepId(record, index) };
     if (given && given.kind !== 'value') {
       inputs[index] = { id: given.id, src: srcOf(given), label: step.label ?? null, ...place };
     } else if (step.type === 'parameter_input') {
-      const value = given?.kind === 'value' ? given.value : (inputRules(step).default ?? null);
+      const value = given?.kind === 'value' ? given.value : (getInputConstraints(step).default ?? null);
       const label = step.label ?? String(index);
       parameters[label] = { parameter_value: value, label, ...place };
     }
   }
   return {
     ...invocationSummary(invocation.view, record, options),
-    steps: options.isNew ? [] : stepsOf(invocation, jobs, options.withJobs ?? false),
+    steps: options.isNew ? [] : serializeInvocationSteps(invocation, jobs, options.withJobs ?? false),
     inputs,
     input_step_parameters: parameters,
     ...markedOutputs(invocation),
@@ -110,7 +110,7 @@ function getInvokedWorkflowId(
 ): string {
   const { workflow, version, parent } = record;
   if (view.get('workflow', workflow) === undefined) return workflow;
-  const inner = parent && invocationOf(view, record, definitionOf)?.definition.uuid;
+  const inner = parent && resolveInvocation(view, record, loadWorkflowDefinition)?.definition.uuid;
   if (inner) return inner;
   return (newest.get(workflow) ?? version) > version ? version : workflow;
 }
@@ -123,7 +123,7 @@ function markedOutputs(invocation: Invocation) {
   const values: { [label: string]: JsonValue } = {};
   for (const [index, step] of definition.steps.entries()) {
     for (const { output, label } of step.outputs) {
-      const produced = outputOf(invocation, index, output);
+      const produced = resolveStepOutput(invocation, index, output);
       if (produced.is !== 'known') continue;
       const name = label ?? output;
       const place = { workflow_step_id: workflowStepId(record, index) };
@@ -136,13 +136,13 @@ function markedOutputs(invocation: Invocation) {
 }
 
 /** Serialises the steps that have been scheduled, including pause steps that await review. */
-export function stepsOf(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
+export function serializeInvocationSteps(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
   return invocation.definition.steps.flatMap((_, index) => invocationStep(invocation, index, jobs, withJobs) ?? []);
 }
 
 /** For `legacy_job_state`: a step is listed once for each of its jobs, with the state of that job. */
-export function stepsByJob(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
-  return stepsOf(invocation, jobs, true).flatMap((step): InvocationStep[] =>
+export function serializeStepsPerJob(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
+  return serializeInvocationSteps(invocation, jobs, true).flatMap((step): InvocationStep[] =>
     step.jobs.length === 0
       ? [{ ...step, state: null }]
       : step.jobs.map((job) => ({ ...step, state: job.state, job_id: job.id, jobs: withJobs ? [job] : [] })),
@@ -158,27 +158,27 @@ export function invocationStep(
   const { view, record, definition } = invocation;
   const step = definition.steps[index];
   if (step === undefined) return undefined;
-  const produced = step.type === 'tool' ? outputsOf(invocation, index) : inputOutputs(invocation, index);
-  const inner = step.type === 'subworkflow' ? innerOf(invocation, index) : undefined;
+  const produced = step.type === 'tool' ? getToolStepOutputs(invocation, index) : inputOutputs(invocation, index);
+  const inner = step.type === 'subworkflow' ? getSubworkflowInvocation(invocation, index) : undefined;
   if ((step.type === 'tool' && produced === undefined) || (step.type === 'subworkflow' && inner === undefined)) {
     return undefined;
   }
   if (step.type === 'pause' && !isReached(invocation, index)) return undefined;
-  const implicit = progressOf(record, index)?.implicit;
-  const ids = jobsIn(invocation, index);
+  const implicit = getStepProgress(record, index)?.implicit;
+  const ids = getExistingStepJobs(invocation, index);
   const first = view.get('job', ids[0] ?? '');
   const found = [...(produced ?? [])];
   const isOpen = step.type === 'pause' && record.reviews[index] === undefined;
   return {
     model_class: 'WorkflowInvocationStep',
-    id: stepId(record.id, index),
+    id: deriveInvocationStepId(record.id, index),
     order_index: index,
     workflow_step_id: workflowStepId(record, index),
     workflow_step_label: step.label ?? null,
     workflow_step_uuid: step.uuid || null,
     action: record.reviews[index] ?? null,
     state: isOpen || (inner && !inner.record.ended) ? 'new' : 'scheduled',
-    update_time: galaxyTime(first?.createdAt ?? record.createdAt),
+    update_time: formatGalaxyTime(first?.createdAt ?? record.createdAt),
     job_id: ids.length === 1 && !implicit?.length ? (ids[0] ?? null) : null,
     implicit_collection_jobs_id: implicitJobs(invocation, index) ?? null,
     subworkflow_invocation_id: inner?.record.id ?? null,
@@ -205,24 +205,24 @@ export function invocationStep(
 
 function inputOutputs(invocation: Invocation, index: number): Map<string, InvocationInput> {
   const step = invocation.definition.steps[index];
-  const given = step && isInput(step.type) ? outputOf(invocation, index, 'output') : undefined;
+  const given = step && isInputStepType(step.type) ? resolveStepOutput(invocation, index, 'output') : undefined;
   return new Map(given?.is === 'known' ? [['output', given.value]] : []);
 }
 
 /** Whether all inputs of the step have been resolved. */
 function isReached(invocation: Invocation, index: number): boolean {
   const connections = invocation.definition.steps[index]?.connections ?? [];
-  return connections.every(({ from }) => outputOf(invocation, from.step, from.output).is !== 'open');
+  return connections.every(({ from }) => resolveStepOutput(invocation, from.step, from.output).is !== 'open');
 }
 
 function implicitJobs(invocation: Invocation, index: number): string | undefined {
-  const [name] = progressOf(invocation.record, index)?.implicit ?? [];
-  const implicitOutput = name === undefined ? undefined : outputsOf(invocation, index)?.get(name);
+  const [name] = getStepProgress(invocation.record, index)?.implicit ?? [];
+  const implicitOutput = name === undefined ? undefined : getToolStepOutputs(invocation, index)?.get(name);
   return implicitOutput && implicitOutput.kind !== 'value' ? implicitOutput.id : undefined;
 }
 
 function workflowStepId({ version }: InvocationRecord, index: number): string {
-  return stepId(version, index);
+  return deriveInvocationStepId(version, index);
 }
 
 function srcOf({ kind }: { kind: 'dataset' | 'collection' }): 'hda' | 'hdca' {
@@ -230,16 +230,16 @@ function srcOf({ kind }: { kind: 'dataset' | 'collection' }): 'hda' | 'hdca' {
 }
 
 /** How many jobs are in each state, those of subworkflows included. */
-export function invocationJobs(invocation: Invocation, jobs: Jobs): Schemas['InvocationJobsResponse'] {
-  const states = statesOf(invocation, jobsWithin(invocation), jobs);
+export function summarizeInvocationJobs(invocation: Invocation, jobs: Jobs): Schemas['InvocationJobsResponse'] {
+  const states = statesOf(invocation, getAllInvocationJobs(invocation), jobs);
   return { id: invocation.record.id, model: 'WorkflowInvocation', populated_state: 'ok', states };
 }
 
 /** Returns the job state counts of each step that has jobs, including steps of subworkflows. */
-export function stepJobs(invocation: Invocation, jobs: Jobs): StepJobs[] {
-  return withInner(invocation).flatMap((one) =>
-    one.definition.steps.flatMap((_, index): StepJobs[] => {
-      const ids = jobsIn(one, index);
+export function summarizeStepJobs(invocation: Invocation, jobs: Jobs): StepJobsSummary[] {
+  return flattenInvocations(invocation).flatMap((one) =>
+    one.definition.steps.flatMap((_, index): StepJobsSummary[] => {
+      const ids = getExistingStepJobs(one, index);
       const [first] = ids;
       if (first === undefined) return [];
       const implicitOutput = implicitJobs(one, index);
@@ -257,7 +257,7 @@ function statesOf({ view }: Invocation, ids: readonly string[], jobs: Jobs): Job
   for (const id of ids) {
     const record = view.get('job', id);
     if (record === undefined) continue;
-    const state = stateOf({ record, local: jobs.local(id) });
+    const state = getApiJobState({ record, local: jobs.local(id) });
     states[state] = (states[state] ?? 0) + 1;
   }
   return states;
@@ -271,7 +271,7 @@ function withoutDefaultData(
   const given = Object.entries(inputs).flatMap(([index, one]) =>
     one.kind === 'value' ? [] : [[index, { src: srcOf(one), id: one.id }]],
   );
-  const defaults = withDefaultData(definition, {
+  const defaults = applyDefaultInputData(definition, {
     inputs: Object.fromEntries(given),
     parameters: {},
     chosen: [],
@@ -292,15 +292,19 @@ function withoutDefaultData(
 /**
  * Builds the request that reruns an invocation. Inputs are keyed by label or step index, as the client's form expects.
  */
-export function invocationRequest({ view, record, definition }: Invocation): Schemas['WorkflowInvocationRequestModel'] {
+export function buildInvocationRerunRequest({
+  view,
+  record,
+  definition,
+}: Invocation): Schemas['WorkflowInvocationRequestModel'] {
   const inputs: { [name: string]: unknown } = {};
   for (const [index, step] of definition.steps.entries()) {
     const given = record.inputs[index];
-    if (!isInput(step.type) || given === undefined) continue;
+    if (!isInputStepType(step.type) || given === undefined) continue;
     inputs[step.label ?? index] = given.kind === 'value' ? given.value : { src: srcOf(given), id: given.id };
   }
   return {
-    workflow_id: getInvokedWorkflowId(view, record, newestVersions(view)),
+    workflow_id: getInvokedWorkflowId(view, record, getLatestVersionIds(view)),
     history_id: record.history,
     instance: true,
     inputs,

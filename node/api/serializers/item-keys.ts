@@ -1,15 +1,15 @@
 /** Applies `view` and `keys` to a dataset or a collection. */
-import type { ItemFacts } from '../../data/datasets/facts.js';
-import { itemSummary } from './collection.js';
-import { chooseKeys, type Wanted } from './keys.js';
+import type { HistoryItemInfo } from '../../data/datasets/item-info.js';
+import { historyItemSummary } from './collection.js';
+import { type ResponseFieldSelection, selectResponseFields } from './keys.js';
 
 /** Selects the requested fields of a history item. A dataset's `size` is in no view, so `keys` must name it. */
-export function chooseItemKeys<D extends object>(
-  item: ItemFacts,
+export function selectHistoryItemFields<D extends object>(
+  item: HistoryItemInfo,
   detailed: () => D,
-  wanted: Wanted,
+  wanted: ResponseFieldSelection,
   defaultView: 'summary' | 'detailed',
 ) {
-  const chosen = chooseKeys(itemSummary(item), detailed, wanted, defaultView);
+  const chosen = selectResponseFields(historyItemSummary(item), detailed, wanted, defaultView);
   return item.kind === 'dataset' && wanted.keys?.includes('size') ? { ...chosen, size: item.size } : chosen;
 }

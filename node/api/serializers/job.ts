@@ -4,61 +4,61 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
-  creationTime,
-  hidOf,
+  getCreationTime,
+  getHistoryItemNumber,
+  getLastChangeTime,
   type JobRecord,
-  lastChange,
 } from '../../../protocol/account/records.js';
-import { withoutNodePaths } from '../../data/datasets/command-line.js';
-import { isUpload, type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
-import type { Prospect } from '../../jobs/job.js';
+import { redactNodePaths } from '../../data/datasets/command-line.js';
+import { getJobState, isUploadJob, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import type { QueueEstimate } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
-import { galaxyTime } from './time.js';
+import { formatGalaxyTime } from './time.js';
 
 export type JobSummary = components['schemas']['JobSummary'];
 export type EncodedJobDetails = components['schemas']['EncodedJobDetails'];
 export type ShowFullJob = components['schemas']['ShowFullJobResponse'];
 type DatasetRef = components['schemas']['EncodedDatasetJobInfo'];
 
-export interface JobFacts {
+export interface JobWithContext {
   view: AccountView;
   record: JobRecord;
   local: LocalJobState | undefined;
 }
 
 /** Returns a job's API state. `waiting` is reported as `new`, as in Galaxy, whose client would draw it as finished. */
-export function stateOf({ record, local }: Pick<JobFacts, 'record' | 'local'>): JobState {
-  const state = jobState(record, local);
+export function getApiJobState({ record, local }: Pick<JobWithContext, 'record' | 'local'>): JobState {
+  const state = getJobState(record, local);
   return state === 'waiting' ? 'new' : state;
 }
 
 /** Returns the tool version that ran the job, or the newest version if that one is no longer installed. */
-export function toolOf(
+export function findToolForJob(
   toolbox: Pick<Toolbox, 'tool'>,
   { tool, toolVersion }: Pick<JobRecord, 'tool' | 'toolVersion'>,
 ): Tool | undefined {
   return toolbox.tool(tool, toolVersion) ?? toolbox.tool(tool);
 }
 
-export function jobSummary(facts: JobFacts): JobSummary & { tool_version: string } {
+export function jobSummary(facts: JobWithContext): JobSummary & { tool_version: string } {
   const { record } = facts;
   return {
     model_class: 'Job',
     id: record.id,
     tool_id: record.tool,
     tool_version: record.toolVersion,
-    state: stateOf(facts),
+    state: getApiJobState(facts),
     exit_code: record.outcome?.exitCode ?? null,
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(lastChange(record)),
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(getLastChangeTime(record)),
     history_id: record.history,
     galaxy_version: GALAXY_VERSION.major,
   };
 }
 
 /** Serialises a job as a row of the administrator's job list. */
-export function adminJob(facts: JobFacts) {
+export function serializeAdminJobRow(facts: JobWithContext) {
   const { outcome, attempts } = facts.record;
   return {
     ...jobSummary(facts),
@@ -71,13 +71,13 @@ export function adminJob(facts: JobFacts) {
   };
 }
 
-export function jobDetails(facts: JobFacts): EncodedJobDetails & { user_id: string; user_email: string | null } {
+export function jobDetails(facts: JobWithContext): EncodedJobDetails & { user_id: string; user_email: string | null } {
   const { record, view } = facts;
   return {
     ...jobSummary(facts),
     command_version: record.outcome?.toolVersion ?? '',
     copied_from_job_id: record.copiedFrom ?? null,
-    command_line: record.outcome ? withoutNodePaths(record.outcome.commandLine) : null,
+    command_line: record.outcome ? redactNodePaths(record.outcome.commandLine) : null,
     user_id: view.account,
     user_email: view.get('account', view.account)?.email ?? null,
     params: jobParams(record.params),
@@ -89,14 +89,14 @@ export function jobDetails(facts: JobFacts): EncodedJobDetails & { user_id: stri
   };
 }
 
-export function jobFull(facts: JobFacts): ShowFullJob {
+export function serializeFullJob(facts: JobWithContext): ShowFullJob {
   const { outcome } = facts.record;
   const waiting = outcome === undefined ? facts.local?.reason : undefined;
   return {
     ...jobDetails(facts),
     // The output fields are always strings, because scripts search them without checking for null.
     stdout: outcome?.stdout ?? '',
-    stderr: shownStderr(outcome),
+    stderr: getDisplayedStderr(outcome),
     tool_stdout: outcome?.stdout ?? '',
     tool_stderr: outcome?.stderr ?? '',
     job_stdout: '',
@@ -115,7 +115,7 @@ export function jobFull(facts: JobFacts): ShowFullJob {
 }
 
 /** Returns the non-Galaxy `waiting` field (reason, queue position, expected start) for a job that has not started. */
-export function waitingOf({ record, local }: JobFacts, prospect: Prospect | undefined) {
+export function serializeJobWaitInfo({ record, local }: JobWithContext, prospect: QueueEstimate | undefined) {
   if (record.outcome !== undefined || local === undefined || local.state === 'running') return {};
   const waitMs = prospect?.waitMs;
   const seconds = waitMs === undefined ? null : Math.ceil(waitMs / 1000);
@@ -123,7 +123,7 @@ export function waitingOf({ record, local }: JobFacts, prospect: Prospect | unde
 }
 
 /** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */
-export function shownStderr(outcome: JobRecord['outcome']): string {
+export function getDisplayedStderr(outcome: JobRecord['outcome']): string {
   return [outcome?.message ?? '', outcome?.stderr ?? ''].filter((text) => text !== '').join('\n');
 }
 
@@ -135,11 +135,11 @@ export function jobParams(state: JsonObject): Record<string, string> {
 /** Serialises a job's inputs. As in Galaxy, an input with several datasets appears as `input1`, `input2`, … */
 export function jobInputs(view: AccountView, record: JobRecord): Record<string, DatasetRef> {
   const inputs: Record<string, DatasetRef> = {};
-  for (const { name, ref } of inputList(view, record)) inputs[name] = ref;
+  for (const { name, ref } of listJobInputs(view, record)) inputs[name] = ref;
   return inputs;
 }
 
-export function inputList(view: AccountView, record: JobRecord): { name: string; ref: DatasetRef }[] {
+export function listJobInputs(view: AccountView, record: JobRecord): { name: string; ref: DatasetRef }[] {
   return Object.entries(record.inputs).flatMap(([name, list]) =>
     list.map(({ kind, id }, index) => ({
       name: list.length > 1 ? `${name}${index + 1}` : name,
@@ -155,15 +155,21 @@ function datasetRef(view: AccountView, id: string): DatasetRef {
 type ParametersDisplay = components['schemas']['JobDisplayParametersSummary'];
 
 /** The parameters with their labels, as the details page shows them. */
-export function parametersDisplay(
+export function buildJobParametersDisplay(
   view: Pick<AccountView, 'get'>,
   record: JobRecord | undefined,
   toolbox: Pick<Toolbox, 'tool'>,
 ): ParametersDisplay {
   if (record === undefined) return { parameters: [], has_parameter_errors: false, outputs: {} };
-  const tool = toolOf(toolbox, record);
+  const tool = findToolForJob(toolbox, record);
   const parameters: ParametersDisplay['parameters'] = [];
-  describeState(view, record.params, tool?.inputs ?? (isUpload(record) ? [] : groupsOf(record.params)), 1, parameters);
+  describeState(
+    view,
+    record.params,
+    tool?.inputs ?? (isUploadJob(record) ? [] : groupsOf(record.params)),
+    1,
+    parameters,
+  );
   const outputs = Object.fromEntries(
     Object.entries(record.outputs).map(([name, id]) => [name, [{ label: null, value: { id, src: 'hda' as const } }]]),
   );
@@ -236,7 +242,12 @@ function shownValue(value: JsonValue, input: ShownParameter | undefined): string
 
 function datasetParameter(view: Pick<AccountView, 'get'>, id: string) {
   const dataset = view.get('dataset', id);
-  return { src: 'hda' as const, id, hid: dataset ? hidOf(dataset) : null, name: dataset?.name ?? '(not available)' };
+  return {
+    src: 'hda' as const,
+    id,
+    hid: dataset ? getHistoryItemNumber(dataset) : null,
+    name: dataset?.name ?? '(not available)',
+  };
 }
 
 /** Extracts dataset ids from a parameter value: `{src: 'hda', id}`, `{values: […]}` or a list of these. */
@@ -270,8 +281,8 @@ export function jobMetrics(record: JobRecord, { distinct = false } = {}): compon
   const add = (name: string, title: string, value: string, raw: JsonValue) =>
     metrics.push({ plugin: 'core', name, title, value, raw_value: String(raw) });
   if (outcome?.startedAt) {
-    add('start_epoch', 'Job Start Time', galaxyTime(outcome.startedAt), outcome.startedAt / 1000);
-    add('end_epoch', 'Job End Time', galaxyTime(outcome.endedAt), outcome.endedAt / 1000);
+    add('start_epoch', 'Job Start Time', formatGalaxyTime(outcome.startedAt), outcome.startedAt / 1000);
+    add('end_epoch', 'Job End Time', formatGalaxyTime(outcome.endedAt), outcome.endedAt / 1000);
     const seconds = Math.max(0, outcome.endedAt - outcome.startedAt) / 1000;
     add('runtime_seconds', 'Job Runtime (Wall Clock)', `${seconds.toFixed(1)} seconds`, seconds);
   }

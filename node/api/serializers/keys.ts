@@ -3,16 +3,16 @@
  * `keys` are returned.
  */
 
-export interface Wanted {
+export interface ResponseFieldSelection {
   view?: string | undefined;
   keys?: readonly string[] | undefined;
 }
 
-/** Returns the fields selected by `view` and `keys`. `usual` is the view to use if neither is given. */
-export function chooseKeys<S extends object, D extends object>(
+/** Returns the fields selected by `view` and `keys`. `defaultView` is the view to use if neither is given. */
+export function selectResponseFields<S extends object, D extends object>(
   summary: S,
   detailed: () => D,
-  wanted: Wanted,
+  wanted: ResponseFieldSelection,
   defaultView: 'summary' | 'detailed',
 ): S | D | Partial<S & D> {
   const { view, keys } = wanted;

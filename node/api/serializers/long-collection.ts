@@ -1,16 +1,16 @@
 /** Serialises a collection like `collectionDetailed`, but loads its elements lazily as they are sent. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { Collections, ElementFacts } from '../../data/collections/collections.js';
-import type { CollectionFacts } from '../../data/datasets/facts.js';
-import { LongList } from '../http/long-json.js';
+import type { CollectionElementInfo, Collections } from '../../data/collections/collections.js';
+import type { CollectionInfo } from '../../data/datasets/item-info.js';
+import { LazyJsonList } from '../http/long-json.js';
 import { collectionDetailed, collectionElement } from './collection.js';
 
 type Elements = Pick<Collections, 'eachElement'>;
 
-export function longCollection(collections: Elements, view: AccountView, facts: CollectionFacts) {
-  const elementsOf = (one: CollectionFacts, sheet?: SampleSheet): LongList<ElementFacts, object> =>
-    new LongList(collections.eachElement(view, one), (element) => {
+export function serializeCollectionLazily(collections: Elements, view: AccountView, facts: CollectionInfo) {
+  const elementsOf = (one: CollectionInfo, sheet?: SampleSheet): LazyJsonList<CollectionElementInfo, object> =>
+    new LazyJsonList(collections.eachElement(view, one), (element) => {
       const shaped = collectionElement(element, facts.id, sheet);
       if (element.collection === undefined) return shaped;
       return { ...shaped, object: { ...shaped.object, elements: elementsOf(element.collection) } };

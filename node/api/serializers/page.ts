@@ -4,16 +4,16 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import sanitizeHtml from 'sanitize-html';
 import {
   type AccountView,
-  creationTime,
-  lastChange,
+  getCreationTime,
+  getLastChangeTime,
   type PageRevisionRecord,
 } from '../../../protocol/account/records.js';
 import { DOCUMENT_DEPTH_MAX } from '../../../protocol/runtime/json-bounds.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { Page } from '../../data/pages/pages.js';
-import { inertText } from '../../formats/markup/inert-text.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
-import { galaxyTime } from './time.js';
+import { formatGalaxyTime } from './time.js';
 
 export type PageSummary = components['schemas']['PageSummary'];
 export type PageDetails = components['schemas']['PageDetails'];
@@ -26,7 +26,7 @@ export function pageSummary(view: AccountView, { record, revisions }: Page): Pag
   return {
     model_class: 'Page',
     id: record.id,
-    title: inertText(record.title),
+    title: escapeActiveMarkup(record.title),
     slug: record.slug ?? null,
     username: owner?.username ?? '',
     email_hash: emailHash(owner?.email),
@@ -39,8 +39,8 @@ export function pageSummary(view: AccountView, { record, revisions }: Page): Pag
     source_invocation_id: null,
     latest_revision_id: latest.id,
     revision_ids: revisions.map(({ id }) => id),
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(lastChange(record, latest)),
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(getLastChangeTime(record, latest)),
   };
 }
 
@@ -49,7 +49,7 @@ export function pageDetails(view: AccountView, page: Page): PageDetails {
   const text = shownText(latest);
   return {
     ...pageSummary(view, page),
-    annotation: inertText(page.record.annotation ?? null),
+    annotation: escapeActiveMarkup(page.record.annotation ?? null),
     content: text,
     content_editor: text,
     content_format: latest.format,
@@ -63,15 +63,15 @@ export function revisionSummary(revision: PageRevisionRecord): RevisionSummary {
     id,
     page_id: page,
     edit_source: source ?? 'user',
-    create_time: galaxyTime(createdAt),
-    update_time: galaxyTime(lastChange(revision)),
+    create_time: formatGalaxyTime(createdAt),
+    update_time: formatGalaxyTime(getLastChangeTime(revision)),
   };
 }
 
 export function revisionDetails(revision: PageRevisionRecord): RevisionDetails {
   return {
     ...revisionSummary(revision),
-    title: inertText(revision.title),
+    title: escapeActiveMarkup(revision.title),
     content: shownText(revision),
     content_format: revision.format,
   };

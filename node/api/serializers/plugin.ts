@@ -1,19 +1,22 @@
 /** Serialises visualisation plugins for Galaxy's client. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { Plugin } from '../../data/visualizations/plugin-xml.js';
+import type { VisualizationPlugin } from '../../data/visualizations/plugin-xml.js';
 
-export type PluginAnswer = components['schemas']['VisualizationPluginResponse'] & {
+export type VisualizationPluginResponse = components['schemas']['VisualizationPluginResponse'] & {
   target: string;
   settings: JsonObject[] | null;
 };
 
 /** Returns the path of a plugin's static files, relative to the client's root. */
-export function pluginFiles(name: string): string {
+export function getPluginStaticPath(name: string): string {
   return `static/plugins/visualizations/${name}/static`;
 }
 
-export function pluginAnswer(plugin: Plugin, logo: string | null): PluginAnswer {
+export function serializeVisualizationPlugin(
+  plugin: VisualizationPlugin,
+  logo: string | null,
+): VisualizationPluginResponse {
   const { name } = plugin;
   return {
     name,
@@ -25,7 +28,7 @@ export function pluginAnswer(plugin: Plugin, logo: string | null): PluginAnswer 
       tests: tests.map((test) => ({ ...test, allow_uri_if_protocol: [] })),
     })),
     help: plugin.help,
-    logo: logo === null ? null : `${pluginFiles(name)}/${logo}`,
+    logo: logo === null ? null : `${getPluginStaticPath(name)}/${logo}`,
     tags: plugin.tags,
     title: null,
     target: 'galaxy_main',
@@ -44,6 +47,6 @@ function isObject(value: JsonValue): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function objects(values: Plugin['settings']): JsonObject[] | null {
+function objects(values: VisualizationPlugin['settings']): JsonObject[] | null {
   return values?.filter(isObject) ?? null;
 }

@@ -2,21 +2,25 @@
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { makerOf } from '../../data/provenance/lineage.js';
-import { jobParams, shownStderr } from './job.js';
+import { findProducingJob } from '../../data/provenance/lineage.js';
+import { getDisplayedStderr, jobParams } from './job.js';
 
 /** Maximum depth of provenance in one response. Clients must request a longer chain in parts. */
 const DEPTH_MAX = 50;
 const STEPS_MAX = 1000;
 
-export function provenanceOf(view: Pick<AccountView, 'get'>, dataset: string, follow: boolean): JsonObject {
+export function serializeDatasetProvenance(
+  view: Pick<AccountView, 'get'>,
+  dataset: string,
+  follow: boolean,
+): JsonObject {
   const budget = { steps: STEPS_MAX };
   return describe(view, dataset, follow ? DEPTH_MAX : 1, budget);
 }
 
 function describe(view: Pick<AccountView, 'get'>, id: string, depth: number, budget: { steps: number }): JsonObject {
   const dataset = view.get('dataset', id);
-  const maker = dataset && makerOf(view, dataset);
+  const maker = dataset && findProducingJob(view, dataset);
   const job = maker && view.get('job', maker.job);
   const brief: JsonObject = { id, uuid: dataset?.uuid ?? null };
   budget.steps -= 1;
@@ -33,7 +37,7 @@ function describe(view: Pick<AccountView, 'get'>, id: string, depth: number, bud
     job_id: job?.id ?? null,
     tool_id: job?.tool ?? null,
     parameters,
-    stderr: shownStderr(job?.outcome),
+    stderr: getDisplayedStderr(job?.outcome),
     stdout: job?.outcome?.stdout ?? '',
   };
 }

@@ -1,17 +1,17 @@
 /** Serialises a tool's requirements and their resolution status in Galaxy's format. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { isContainer } from '../../toolbox/requirements/requirements.js';
+import { isContainerType } from '../../toolbox/requirements/requirements.js';
 import type { ResolvedPackage, Tool } from '../../toolbox/tool.js';
 
 /** Serialises a tool's package requirements, excluding containers. */
 export function toolRequirements(tool: Tool): JsonObject[] {
   return tool.requirements
-    .filter(({ type }) => !isContainer(type))
+    .filter(({ type }) => !isContainerType(type))
     .map(({ name, version, type }) => ({ name, version: version ?? null, type, specs: [] }));
 }
 
 /** Galaxy's `NullDependency` status, which means that no package or container was resolved. */
-export const NO_PACKAGE: JsonObject = {
+export const NULL_DEPENDENCY_STATUS: JsonObject = {
   model_class: 'NullDependency',
   dependency_type: null,
   name: null,
@@ -22,7 +22,7 @@ export const NO_PACKAGE: JsonObject = {
 
 export function packageStatus({ name, version, by, exact = false }: ResolvedPackage): JsonObject {
   const common = { name, version: version ?? null, cacheable: false };
-  if (by === 'nothing') return { ...NO_PACKAGE, ...common };
+  if (by === 'nothing') return { ...NULL_DEPENDENCY_STATUS, ...common };
   return {
     ...common,
     model_class: 'Dependency',

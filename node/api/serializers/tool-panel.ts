@@ -1,6 +1,6 @@
 /** The tool panel, in the two forms that Galaxy's clients ask for. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { LACKING_SECTION } from '../../toolbox/requirements/requirement-shown.js';
+import { NOT_INSTALLED_SECTION } from '../../toolbox/requirements/requirement-notice.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 
 /** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, as in 0.1.0. */
@@ -15,7 +15,7 @@ export function sectionsWithTools(toolbox: Toolbox, isAdmin = false, withTestToo
 }
 
 /** `GET /api/tool_panels/default`: sections by id, with the ids of their tools. */
-export function panelView(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject {
+export function serializeToolPanelView(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject {
   return Object.fromEntries(
     visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => [
       id,
@@ -41,16 +41,16 @@ function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: bool
     .sections()
     .filter(({ id, hidden }) => !hidden || (withTestTools && id === TEST_SECTION))
     .map(({ id, name, tools }): ShownSection => {
-      const shown = tools.flatMap((toolId) => toolbox.tool(toolId) ?? []).filter((tool) => isListed(tool, isAdmin));
+      const shown = tools.flatMap((toolId) => toolbox.tool(toolId) ?? []).filter((tool) => isToolListed(tool, isAdmin));
       const runs = shown.filter((tool) => toolbox.lacks?.(tool) === undefined);
       lacking.push(...shown.filter((tool) => !runs.includes(tool)));
       return { id, name, tools: runs };
     });
-  return [...sections, { ...LACKING_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
+  return [...sections, { ...NOT_INSTALLED_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
 }
 
 /** Whether a tool appears in listings. Hidden tools never do, and data managers only for administrators. */
-export function isListed({ hidden, dataManager }: Tool, isAdmin: boolean): boolean {
+export function isToolListed({ hidden, dataManager }: Tool, isAdmin: boolean): boolean {
   return !hidden && (isAdmin || dataManager === undefined);
 }
 

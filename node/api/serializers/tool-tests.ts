@@ -10,7 +10,7 @@ import type {
   ToolTest,
 } from '../../toolbox/wrapper/test-case.js';
 
-export function toolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | 'inputs'>, test: ToolTest): JsonObject {
+export function serializeToolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | 'inputs'>, test: ToolTest): JsonObject {
   const data = new Set(dataNames(tool.inputs));
   const files = test.inputs.flatMap((input) => filesOf(input, data));
   const problems = test.problems.map(({ message }) => message);

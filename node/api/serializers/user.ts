@@ -1,19 +1,24 @@
 /** Serialises users for Galaxy's API. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { type AccountRecord, type AccountView, creationTime, isVisitor } from '../../../protocol/account/records.js';
+import {
+  type AccountRecord,
+  type AccountView,
+  getCreationTime,
+  isAnonymousAccount,
+} from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
-import { isUnverified, RESERVED_PREFERENCES } from '../../accounts/admission/admission.js';
-import { galaxyTime, niceSize } from './time.js';
+import { isEmailUnverified, RESERVED_PREFERENCE_PREFIX } from '../../accounts/admission/admission.js';
+import { formatGalaxySize, formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];
 export type DetailedUser = Schemas['DetailedUserModel'] & { model_class: 'User'; tags_used: string[]; active: boolean };
-export type PlainUser = Schemas['UserModel'];
+export type BasicUserResponse = Schemas['UserModel'];
 export type AnonymousUser = Schemas['AnonUserModel'];
 
 export const ANONYMOUS_USER: AnonymousUser = {
   total_disk_usage: 0,
-  nice_total_disk_usage: niceSize(0),
+  nice_total_disk_usage: formatGalaxySize(0),
   quota_percent: null,
 };
 
@@ -21,15 +26,15 @@ export const ANONYMOUS_USER: AnonymousUser = {
 export function currentUser(view: AccountView | undefined, accounts: Accounts): DetailedUser | AnonymousUser {
   const record = view?.get('account', view.account);
   if (view === undefined || record === undefined) return ANONYMOUS_USER;
-  if (!isVisitor(record)) return detailedUser(record, view, accounts);
+  if (!isAnonymousAccount(record)) return detailedUser(record, view, accounts);
   const { bytes } = view.usage();
-  const { quota_percent } = quotaOf(accounts, view, bytes);
-  return { total_disk_usage: bytes, nice_total_disk_usage: niceSize(bytes), quota_percent };
+  const { quota_percent } = getUserQuotaFields(accounts, view, bytes);
+  return { total_disk_usage: bytes, nice_total_disk_usage: formatGalaxySize(bytes), quota_percent };
 }
 
 export function detailedUser(record: AccountRecord, view: AccountView, accounts: Accounts): DetailedUser {
   const { bytes, tags } = view.usage();
-  const quota = quotaOf(accounts, view, bytes);
+  const quota = getUserQuotaFields(accounts, view, bytes);
   return {
     model_class: 'User',
     id: record.id,
@@ -37,35 +42,35 @@ export function detailedUser(record: AccountRecord, view: AccountView, accounts:
     username: record.username,
     deleted: record.deleted ?? false,
     purged: record.purged,
-    active: !isUnverified(record),
+    active: !isEmailUnverified(record),
     is_admin: accounts.isAdmin(record.id),
     preferences: shownPreferences(record),
     preferred_object_store_id: null,
     total_disk_usage: bytes,
-    nice_total_disk_usage: niceSize(bytes),
+    nice_total_disk_usage: formatGalaxySize(bytes),
     ...quota,
     tags_used: record.purged ? [] : tags,
   };
 }
 
 /** Returns the user's quota fields, including the percentage that `used` bytes represent. */
-export function quotaOf(accounts: Pick<Accounts, 'usage'>, view: AccountView, used: number) {
+export function getUserQuotaFields(accounts: Pick<Accounts, 'usage'>, view: AccountView, used: number) {
   const limit = accounts.usage.limitOf(view);
   if (limit === undefined) return { quota: 'unlimited', quota_bytes: null, quota_percent: null };
   const percent = limit === 0 ? 100 : Math.min(100, Math.floor((used / limit) * 100));
-  return { quota: niceSize(limit), quota_bytes: limit, quota_percent: percent };
+  return { quota: formatGalaxySize(limit), quota_bytes: limit, quota_percent: percent };
 }
 
-export function plainUser(record: AccountRecord): PlainUser {
+export function serializeBasicUser(record: AccountRecord): BasicUserResponse {
   return {
     model_class: 'User',
     id: record.id,
     email: record.email,
     username: record.username,
     deleted: record.deleted ?? false,
-    active: !isUnverified(record),
-    last_password_change: galaxyTime(
-      creationTime({ ...record, createdAt: record.sessionsNotBefore ?? record.createdAt }),
+    active: !isEmailUnverified(record),
+    last_password_change: formatGalaxyTime(
+      getCreationTime({ ...record, createdAt: record.sessionsNotBefore ?? record.createdAt }),
     ),
   };
 }
@@ -74,7 +79,7 @@ export function plainUser(record: AccountRecord): PlainUser {
 function shownPreferences(record: AccountRecord): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(record.preferences).filter(
-      ([name, value]) => value !== null && !name.startsWith(RESERVED_PREFERENCES),
+      ([name, value]) => value !== null && !name.startsWith(RESERVED_PREFERENCE_PREFIX),
     ),
   );
 }

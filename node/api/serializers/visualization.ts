@@ -2,41 +2,44 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
   type AccountView,
-  creationTime,
-  lastChange,
+  getCreationTime,
+  getLastChangeTime,
   type VisualizationRevisionRecord,
 } from '../../../protocol/account/records.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
-import { inertText } from '../../formats/markup/inert-text.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
-import type { PluginAnswer } from './plugin.js';
-import { galaxyTime } from './time.js';
+import type { VisualizationPluginResponse } from './plugin.js';
+import { formatGalaxyTime } from './time.js';
 
-export type SavedSummary = components['schemas']['VisualizationSummary'];
+export type SavedVisualizationSummary = components['schemas']['VisualizationSummary'];
 type Details = components['schemas']['VisualizationShowResponse'];
 
-export function savedSummary(view: AccountView, { record, revisions }: SavedVisualization): SavedSummary {
-  const changed = lastChange(record, ...revisions.slice(-1));
+export function savedVisualizationSummary(
+  view: AccountView,
+  { record, revisions }: SavedVisualization,
+): SavedVisualizationSummary {
+  const changed = getLastChangeTime(record, ...revisions.slice(-1));
   return {
     id: record.id,
-    title: inertText(record.title),
+    title: escapeActiveMarkup(record.title),
     type: record.type,
     dbkey: record.genomeBuild ?? null,
-    annotation: inertText(record.annotation ?? null),
+    annotation: escapeActiveMarkup(record.annotation ?? null),
     deleted: record.deleted ?? false,
     importable: record.importable ?? false,
     published: record.published ?? false,
     tags: record.tags ?? [],
     username: view.get('account', view.account)?.username ?? '',
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(changed),
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(changed),
   };
 }
 
-export function savedDetails(
+export function savedVisualizationDetails(
   view: AccountView,
   { record, revisions }: SavedVisualization,
-  plugin: PluginAnswer | undefined,
+  plugin: VisualizationPluginResponse | undefined,
 ): Details {
   const owner = view.get('account', view.account);
   const latest = revisions.at(-1) as VisualizationRevisionRecord;
@@ -44,12 +47,12 @@ export function savedDetails(
   return {
     model_class: 'Visualization',
     id: record.id,
-    title: inertText(record.title),
+    title: escapeActiveMarkup(record.title),
     type: record.type,
     user_id: view.account,
     dbkey: record.genomeBuild ?? null,
     slug: record.slug ?? null,
-    annotation: inertText(record.annotation ?? null),
+    annotation: escapeActiveMarkup(record.annotation ?? null),
     tags: record.tags ?? [],
     username,
     email_hash: emailHash(owner?.email),
@@ -59,7 +62,7 @@ export function savedDetails(
       model_class: 'VisualizationRevision',
       id: latest.id,
       visualization_id: record.id,
-      title: inertText(latest.title),
+      title: escapeActiveMarkup(latest.title),
       dbkey: latest.genomeBuild ?? null,
       config: latest.config,
     },

@@ -3,21 +3,31 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { inertText } from '../../formats/markup/inert-text.js';
-import { installHint } from '../../toolbox/shed/names.js';
-import { isInput } from '../../workflows/check.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { buildToolInstallHint } from '../../toolbox/shed/names.js';
+import { isInputStepType } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';
-import { connectedChoices, runInput, runtimeFields, stepFields } from '../../workflows/run-form.js';
+import {
+  buildRunFormInput,
+  createStepFieldLookup,
+  getConnectedSelectOptions,
+  getSubworkflowRuntimeFields,
+} from '../../workflows/run-form.js';
 import { isDataDefault } from '../../workflows/step-defaults.js';
-import { missingTools, type StepModel, type StepModelDeps, stepModel } from '../../workflows/step-model.js';
+import {
+  buildStepModel,
+  findMissingWorkflowTools,
+  type StepModel,
+  type StepModelDeps,
+} from '../../workflows/step-model.js';
 import type { Workflow } from '../../workflows/workflows.js';
 
 /**
  * Builds the run form of a workflow.
  * @throws `workflows/cannot-run`, `workflows/tools-missing`
  */
-export function runnableWorkflow(
+export function buildWorkflowRunForm(
   view: AccountView,
   { record, versions }: Workflow,
   { version, definition }: { version: number; definition: WorkflowDefinition },
@@ -25,27 +35,29 @@ export function runnableWorkflow(
 ): JsonObject {
   const { steps } = definition;
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
-  const missing = missingTools(definition, deps);
+  const missing = findMissingWorkflowTools(definition, deps);
   if (missing.length > 0) {
     const tools = missing.map(({ id, version: one }) => (one ? `${id} (${one})` : id)).join(', ');
-    throw workflowErrors('tools-missing', { tools, install: installHint(missing.map(({ id }) => id)) });
+    throw workflowErrors('tools-missing', { tools, install: buildToolInstallHint(missing.map(({ id }) => id)) });
   }
-  const models = steps.map((step) => stepModel(step, deps));
-  const fieldsOf = stepFields(deps);
+  const models = steps.map((step) => buildStepModel(step, deps));
+  const fieldsOf = createStepFieldLookup(deps);
   const shown = steps.map((step, index): JsonObject => {
     const model = models[index] as StepModel;
     const annotation = isDataDefault(step.state.default)
       ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
       : step.annotation;
-    const choices = step.state.restrictOnConnections ? connectedChoices(definition, index, fieldsOf) : undefined;
-    const inputs = isInput(step.type)
-      ? runInput(definition, index, deps, getAcceptedFormats(steps, models, index), choices)
-      : runtimeFields(step, fieldsOf);
+    const choices = step.state.restrictOnConnections
+      ? getConnectedSelectOptions(definition, index, fieldsOf)
+      : undefined;
+    const inputs = isInputStepType(step.type)
+      ? buildRunFormInput(definition, index, deps, getAcceptedFormats(steps, models, index), choices)
+      : getSubworkflowRuntimeFields(step, fieldsOf);
     return {
       ...(step.type === 'tool' ? model.form : { inputs }),
       ...(step.type === 'tool' ? { post_job_actions: step.actions.map(shownAction) } : {}),
       when: step.when ?? null,
-      replacement_parameters: replacementsIn(step),
+      replacement_parameters: listReplacementParameters(step),
       step_type: step.type,
       step_label: step.label ?? null,
       step_name: model.name,
@@ -61,7 +73,7 @@ export function runnableWorkflow(
             output_name: from.output,
           })),
       ),
-      ...(annotation ? { annotation: inertText(annotation) } : {}),
+      ...(annotation ? { annotation: escapeActiveMarkup(annotation) } : {}),
     };
   });
   const changes = models.flatMap((model) => model.changes);
@@ -100,7 +112,7 @@ function shownAction({ type, output, arguments: given }: PostJobAction): JsonObj
 }
 
 /** Returns the `${name}` placeholders in a step's post-job actions, which the run form prompts for. */
-export function replacementsIn({ actions, subworkflow }: WorkflowStep): string[] {
+export function listReplacementParameters({ actions, subworkflow }: WorkflowStep): string[] {
   const own = actions.flatMap(({ arguments: given }) =>
     Object.values(given).flatMap((value) =>
       typeof value === 'string' ? [...value.matchAll(/\$\{([^{}]+)\}/g)].map(([, name]) => name as string) : [],
@@ -108,18 +120,18 @@ export function replacementsIn({ actions, subworkflow }: WorkflowStep): string[]
   );
   const inner = subworkflow?.steps ?? [];
   const labels = new Set(inner.map(({ label }) => label));
-  return [...new Set([...own, ...inner.flatMap(replacementsIn).filter((name) => !labels.has(name))])];
+  return [...new Set([...own, ...inner.flatMap(listReplacementParameters).filter((name) => !labels.has(name))])];
 }
 
 export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: StepModelDeps): JsonObject {
   return {
     name,
     steps: steps.map((step, index): JsonObject => {
-      const model = stepModel(step, deps);
+      const model = buildStepModel(step, deps);
       const common = {
         order_index: index,
         type: step.type,
-        ...(step.annotation ? { annotation: inertText(step.annotation) } : {}),
+        ...(step.annotation ? { annotation: escapeActiveMarkup(step.annotation) } : {}),
       };
       if (model.errors !== undefined && step.type === 'tool') {
         return { ...common, label: `Unknown Tool with id '${step.tool?.id}'` };

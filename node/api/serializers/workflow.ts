@@ -4,20 +4,20 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
-  creationTime,
-  lastChange,
+  getCreationTime,
+  getLastChangeTime,
   type WorkflowVersionRecord,
 } from '../../../protocol/account/records.js';
-import { inertText } from '../../formats/markup/inert-text.js';
-import { isInput } from '../../workflows/check.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
-import { writeActions } from '../../workflows/ga.js';
+import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
-import { type StepModelDeps, stepModel } from '../../workflows/step-model.js';
-import { definitionOf } from '../../workflows/versions.js';
+import { buildStepModel, type StepModelDeps } from '../../workflows/step-model.js';
+import { loadWorkflowDefinition } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { emailHash } from './history.js';
-import { galaxyTime } from './time.js';
+import { formatGalaxyTime } from './time.js';
 
 type Detailed = components['schemas']['StoredWorkflowDetailed'];
 
@@ -29,7 +29,7 @@ export function workflowSummary(view: AccountView, { record, versions }: Workflo
     id: record.id,
     name: record.name,
     owner: owner?.username ?? '',
-    annotations: record.annotation ? [inertText(record.annotation)] : [],
+    annotations: record.annotation ? [escapeActiveMarkup(record.annotation)] : [],
     tags: record.tags ?? [],
     published: record.published ?? false,
     importable: record.importable ?? false,
@@ -41,16 +41,16 @@ export function workflowSummary(view: AccountView, { record, versions }: Workflo
     email_hash: emailHash(owner?.email),
     number_of_steps: latest.steps,
     latest_workflow_id: latest.id,
-    latest_workflow_uuid: definitionOf(view, latest.id).uuid,
-    create_time: galaxyTime(creationTime(record)),
-    update_time: galaxyTime(changedAt({ record, versions })),
+    latest_workflow_uuid: loadWorkflowDefinition(view, latest.id).uuid,
+    create_time: formatGalaxyTime(getCreationTime(record)),
+    update_time: formatGalaxyTime(getWorkflowUpdateTime({ record, versions })),
     source_metadata: sourceOf(record.source),
     url: `/api/workflows/${record.id}`,
   };
 }
 
-export function changedAt({ record, versions }: Workflow): number {
-  return lastChange(record, ...versions.slice(-1));
+export function getWorkflowUpdateTime({ record, versions }: Workflow): number {
+  return getLastChangeTime(record, ...versions.slice(-1));
 }
 
 /** Converts a stored import source (`trs:SERVER:TOOL:VERSION` or a URL) to `source_metadata`, without credentials. */
@@ -68,7 +68,7 @@ function sourceOf(source: string | undefined): { [key: string]: string } | null 
 }
 
 /** Adds the address from which the workflow was imported. */
-export function withSource(definition: WorkflowDefinition, { source }: Workflow['record']): WorkflowDefinition {
+export function withImportSource(definition: WorkflowDefinition, { source }: Workflow['record']): WorkflowDefinition {
   return source === undefined
     ? definition
     : { ...definition, rest: { ...definition.rest, source_metadata: sourceOf(source) } };
@@ -81,12 +81,12 @@ export function workflowDetails(
 ): Detailed {
   const { rest, steps } = definition;
   const text = (name: string) => (typeof rest[name] === 'string' ? rest[name] : null);
-  const inputs = steps.flatMap((step, index) => (isInput(step.type) ? [[index, inputOf(step)]] : []));
+  const inputs = steps.flatMap((step, index) => (isInputStepType(step.type) ? [[index, inputOf(step)]] : []));
   return {
     ...workflowSummary(view, workflow),
     name: definition.name,
     number_of_steps: steps.length,
-    annotation: inertText(definition.annotation || null),
+    annotation: escapeActiveMarkup(definition.annotation || null),
     license: text('license'),
     readme: text('readme'),
     help: text('help'),
@@ -113,13 +113,13 @@ function stepDetails(step: WorkflowStep, id: number): JsonObject {
   const common = {
     id,
     type,
-    annotation: inertText(annotation || null),
+    annotation: escapeActiveMarkup(annotation || null),
     when: when ?? null,
     input_steps: Object.fromEntries(
       connections.map(({ input, from }) => [input, { source_step: from.step, step_output: from.output }]),
     ),
   };
-  if (type === 'subworkflow') return { ...common, workflow_id: contentId(step) };
+  if (type === 'subworkflow') return { ...common, workflow_id: getSubworkflowContentId(step) };
   return {
     ...common,
     tool_id: tool?.id || null,
@@ -130,20 +130,20 @@ function stepDetails(step: WorkflowStep, id: number): JsonObject {
 }
 
 /** Returns a subworkflow step's content id: the id of the version that it was copied from, or else its UUID. */
-export function contentId({ subworkflow, rest }: WorkflowStep): string {
+export function getSubworkflowContentId({ subworkflow, rest }: WorkflowStep): string {
   return typeof rest.workflow_id === 'string' ? rest.workflow_id : (subworkflow?.uuid ?? '');
 }
 
 /** Serialises a workflow for the client's editor (`download?style=editor`). */
-export function editorWorkflow(
+export function serializeWorkflowForEditor(
   { version, definition }: { version: number; definition: WorkflowDefinition },
   deps: StepModelDeps,
 ): JsonObject {
   const { name, annotation, tags, comments, report, rest, steps } = definition;
   const upgrades: { [index: string]: JsonObject } = {};
   const shown = steps.map((step, index): [number, JsonObject] => {
-    const { changes, ...model } = stepModel(step, deps);
-    if (changes.length > 0) upgrades[index] = { [model.name]: inertText(changes.join(' ')) };
+    const { changes, ...model } = buildStepModel(step, deps);
+    if (changes.length > 0) upgrades[index] = { [model.name]: escapeActiveMarkup(changes.join(' ')) };
     return [index, editorStep(step, index, model)];
   });
   return {
@@ -165,7 +165,11 @@ export function editorWorkflow(
   };
 }
 
-function editorStep(step: WorkflowStep, id: number, model: Omit<ReturnType<typeof stepModel>, 'changes'>): JsonObject {
+function editorStep(
+  step: WorkflowStep,
+  id: number,
+  model: Omit<ReturnType<typeof buildStepModel>, 'changes'>,
+): JsonObject {
   const { type, tool, label, annotation, uuid, when, position, outputs, actions } = step;
   const kinds = new Map(model.inputs.map((one) => [one.name, one.input_type]));
   const connections: { [input: string]: JsonObject[] } = {};
@@ -182,7 +186,7 @@ function editorStep(step: WorkflowStep, id: number, model: Omit<ReturnType<typeo
     id,
     type,
     label: label ?? null,
-    content_id: type === 'subworkflow' ? contentId(step) : (model.tool?.id ?? tool?.id ?? null),
+    content_id: type === 'subworkflow' ? getSubworkflowContentId(step) : (model.tool?.id ?? tool?.id ?? null),
     tool_id: model.tool?.id ?? tool?.id ?? null,
     tool_version: model.tool?.version ?? tool?.version ?? null,
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
@@ -193,7 +197,7 @@ function editorStep(step: WorkflowStep, id: number, model: Omit<ReturnType<typeo
     outputs: model.outputs,
     config_form: model.form,
     annotation,
-    post_job_actions: writeActions(actions),
+    post_job_actions: serializePostJobActions(actions),
     uuid,
     when: when ?? null,
     workflow_outputs: outputs.map((one) => ({ output_name: one.output, label: one.label ?? null, uuid: one.uuid })),

@@ -1,13 +1,13 @@
 /** Builds the bootstrap data for Galaxy's web client: the user, the configuration and the CSRF token. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { csrfTokenFor } from '../http/auth.js';
+import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { currentUser } from '../serializers/user.js';
-import { configurationOf } from './configuration.js';
+import { buildClientConfiguration } from './configuration.js';
 
-export interface ClientBoot {
+export interface ClientBootstrapData {
   /** Whether the caller may see only the sign-in page. */
   mustSignIn: boolean;
   /** The `options` of the client's `config.set`. */
@@ -23,12 +23,12 @@ export interface ClientBoot {
   };
 }
 
-export type BootClient = (request: FastifyRequest, reply: FastifyReply) => ClientBoot;
+export type ClientBootstrapProvider = (request: FastifyRequest, reply: FastifyReply) => ClientBootstrapData;
 
-export function createClientBoot(
+export function createClientBootstrap(
   deps: Pick<ApiDeps, 'options' | 'identity' | 'accounts' | 'clock' | 'random'>,
   server: Pick<ApiServerOptions, 'networkUrl' | 'detour'> = {},
-): BootClient {
+): ClientBootstrapProvider {
   const startedAt = deps.clock.now();
   return (request, reply) => {
     const { account, view, via } = request.caller;
@@ -50,14 +50,14 @@ export function createClientBoot(
         root: '/',
         user: currentUser(view, deps.accounts),
         config: {
-          ...configurationOf({ ...deps, server }, request.caller, startedAt),
+          ...buildClientConfiguration({ ...deps, server }, request.caller, startedAt),
           active_view: 'analysis',
           show_inactivity_warning: false,
           tool_dynamic_configs: [],
           stored_workflow_menu_entries: [],
         },
         params: request.query,
-        session_csrf_token: csrfTokenFor(request, reply, deps.random, deps.options.publicUrl),
+        session_csrf_token: getCsrfToken(request, reply, deps.random, deps.options.publicUrl),
       },
     };
   };

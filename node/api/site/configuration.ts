@@ -6,7 +6,7 @@
 import type { FastifyInstance } from 'fastify';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsVerification } from '../../accounts/admission/policy.js';
-import { lineageKey } from '../../toolbox/shed-tools.js';
+import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { compareVersions } from '../../toolbox/toolbox.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -14,8 +14,8 @@ import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
-import { fileSourcesOf } from '../uploads/allowed-sources.js';
-import { OWN_ACCOUNT_PATH } from '../users/impersonation.js';
+import { getCallerFileSources } from '../uploads/allowed-sources.js';
+import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
 
 /** Size of a TUS upload chunk: small enough for any proxy, and large enough to be fast. */
 const UPLOAD_CHUNK_BYTES = 10 * 2 ** 20;
@@ -36,7 +36,7 @@ export function configurationRoutes(
   deps: Pick<ApiDeps, ConfigurationUses | 'clock' | 'toolbox'> & WithNetwork,
 ): void {
   const startedAt = deps.clock.now();
-  app.get('/api/configuration', async (request) => configurationOf(deps, request.caller, startedAt));
+  app.get('/api/configuration', async (request) => buildClientConfiguration(deps, request.caller, startedAt));
 
   app.get('/api/configuration/decode/:id', async (request) => {
     requireAdmin(request);
@@ -65,7 +65,8 @@ export function configurationRoutes(
 /** Each tool with all its versions, the oldest first. */
 function lineages(tools: readonly Tool[]) {
   const versions = new Map<string, string[]>();
-  for (const tool of tools) versions.set(lineageKey(tool), [...(versions.get(lineageKey(tool)) ?? []), tool.version]);
+  for (const tool of tools)
+    versions.set(getVersionlessToolId(tool), [...(versions.get(getVersionlessToolId(tool)) ?? []), tool.version]);
   return [...versions].map(([id, of]) => ({
     id,
     lineage: { tool_id: id, tool_versions: of.sort(compareVersions), lineage_type: 'stock' },
@@ -84,7 +85,7 @@ function mastheadTheme(color: string, text: string, chosen: string): Record<stri
   };
 }
 
-export function configurationOf(
+export function buildClientConfiguration(
   deps: Pick<ApiDeps, ConfigurationUses> & WithNetwork,
   caller: Pick<Caller, 'admin' | 'isActing' | 'account' | 'view' | 'via'>,
   startedAt: number,
@@ -162,7 +163,7 @@ export function configurationOf(
     user_library_import_dir_available: false,
     library_import_dir: null,
     datatypes_disable_auto: false,
-    file_sources_configured: fileSourcesOf(deps, caller).length > 0,
+    file_sources_configured: getCallerFileSources(deps, caller).length > 0,
 
     enable_quotas: true,
     object_store_allows_id_selection: false,
@@ -197,5 +198,5 @@ export function configurationOf(
 /** Builds the HTML banner shown during impersonation, with a link back to the administrator's account. */
 function impersonationBanner({ account, view }: Pick<Caller, 'account' | 'view'>): string {
   const email = view?.get('account', account ?? '')?.email ?? '';
-  return `You are impersonating ${escapeHtml(email)}. <a href="${OWN_ACCOUNT_PATH}">Go back to your own account</a>`;
+  return `You are impersonating ${escapeHtml(email)}. <a href="${END_IMPERSONATION_PATH}">Go back to your own account</a>`;
 }

@@ -9,18 +9,18 @@ import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { nonceHash, type Ticket } from '../../../protocol/trust/ticket.js';
-import type { Tickets } from '../../accounts/auth/tickets.js';
+import type { SignInTicketRedeemer } from '../../accounts/auth/tickets.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { awaitArrival, type HomeGate } from '../../network/homes/home-gate.js';
-import { ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
-import { cookieOptions, letIn, SESSION_COOKIE } from '../http/auth.js';
-import { entryPage } from '../http/entry-page.js';
-import { forgetHandOff } from '../http/hand-off.js';
-import { forgetMoves, localTarget } from '../http/moved.js';
+import { type AccountHomeGate, waitForAccountArrival } from '../../network/homes/home-gate.js';
+import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
+import { completeSignIn, cookieOptions, SESSION_COOKIE } from '../http/auth.js';
+import { renderInterstitialPage } from '../http/entry-page.js';
+import { clearHandOffCookies } from '../http/hand-off.js';
+import { clearRedirectCounter, toSafeRedirectPath } from '../http/moved.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
 
-export const ENTER_PATH = '/galaxy-node/enter';
+export const TICKET_SIGN_IN_PATH = '/galaxy-node/enter';
 const NONCE_COOKIE = 'galaxynonce';
 const NONCE_SECONDS = 300;
 const RETRY_SECONDS = 3;
@@ -31,18 +31,22 @@ const query = z.object({
   ticket: z.string().max(8192).optional(),
 });
 
-export interface EnterDeps {
-  tickets: Pick<Tickets, 'accept'>;
-  homes: HomeGate;
+export interface TicketSignInDeps {
+  tickets: Pick<SignInTicketRedeemer, 'accept'>;
+  homes: AccountHomeGate;
   /** How long to wait for an account that is moving to this node. */
   arrivalWaitMs?: number;
 }
 
-export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }: EnterDeps): RouteFile {
+export function ticketSignInRoutes({
+  tickets,
+  homes,
+  arrivalWaitMs = ACCOUNT_ARRIVAL_WAIT_MS,
+}: TicketSignInDeps): RouteFile {
   return (app, { accounts, audit, identity, options, random, clock, log, server }) => {
-    app.get(ENTER_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
+    app.get(TICKET_SIGN_IN_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
       const params = parse(query, request.query);
-      const to = localTarget(params.to);
+      const to = toSafeRedirectPath(params.to);
       const network = server.networkUrl?.();
       reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
       if (network === undefined) return reply.redirect(to, 303);
@@ -53,7 +57,7 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
 
       if (params.ticket === undefined) {
         const nonce = known !== undefined && /^[0-9a-f]{32}$/.test(known) ? known : randomHex(random, 16);
-        reply.setCookie(NONCE_COOKIE, nonce, { ...cookie, path: ENTER_PATH, maxAge: NONCE_SECONDS });
+        reply.setCookie(NONCE_COOKIE, nonce, { ...cookie, path: TICKET_SIGN_IN_PATH, maxAge: NONCE_SECONDS });
         const search = new URLSearchParams({ node: identity.peerId, nonce: nonceHash(nonce), to });
         return reply.redirect(`${network}/network/ticket?${search}`, 303);
       }
@@ -71,7 +75,7 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
           .code(403)
           .type('text/html; charset=utf-8')
           .send(
-            entryPage({
+            renderInterstitialPage({
               title: 'This sign-in link is no longer valid',
               text: [error.message, 'A sign-in link works once, for one minute, in one browser, and requires cookies.'],
               link: { url: retryUrl, text: 'Return to Galaxy' },
@@ -80,14 +84,14 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
           );
       }
       const { account, byPassword } = ticket;
-      if (!(await awaitArrival({ homes, clock }, account, arrivalWaitMs))) {
+      if (!(await waitForAccountArrival({ homes, clock }, account, arrivalWaitMs))) {
         // The ticket is used up, so retry through the network, which knows the current home node.
         return reply
           .code(503)
           .header('retry-after', String(RETRY_SECONDS))
           .type('text/html; charset=utf-8')
           .send(
-            entryPage({
+            renderInterstitialPage({
               title: 'Your account is moving to this node',
               text: ['Your histories are being transferred. This page will continue automatically.'],
               link: { url: retryUrl, text: 'Try again now' },
@@ -99,13 +103,13 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
         const { code, message, mend } = accountErrors('provider-only');
         await audit?.record({ type: 'sign-in-failed', owner: account, via: 'network', details: { reason: code } });
         const link = { url: `${network}/network/signed-out?to=/`, text: 'Go to the sign-in page' };
-        const page = entryPage({ title: 'You are not signed in', text: [message, mend], link });
+        const page = renderInterstitialPage({ title: 'You are not signed in', text: [message, mend], link });
         return reply.code(403).type('text/html; charset=utf-8').send(page);
       }
       await audit?.record({ type: 'sign-in', actor: account, via: 'network' });
-      await letIn(request, reply, { account, here: true }, { accounts, options });
-      forgetHandOff(request, reply, options.publicUrl);
-      forgetMoves(request, reply, cookie);
+      await completeSignIn(request, reply, { account, here: true }, { accounts, options });
+      clearHandOffCookies(request, reply, options.publicUrl);
+      clearRedirectCounter(request, reply, cookie);
       return reply.redirect(to, 303);
     });
   };

@@ -1,16 +1,16 @@
 /** Routes behind the administrator's view of the /node page and its settings: /api/node/admin. */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { OptionSet } from '../../../protocol/runtime/config/live-options.js';
+import type { OptionChangeResult } from '../../../protocol/runtime/config/live-options.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserSummary } from '../../accounts/user-summary.js';
-import { type Overview, SWITCHES } from '../../status/overview.js';
+import { type AdminOverview, WEB_EDITABLE_OPTIONS } from '../../status/overview.js';
 import { requireAdmin } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
 
 export interface NodeAdminDeps {
-  overview: Pick<Overview, 'report'>;
+  overview: Pick<AdminOverview, 'report'>;
   /** Returns the result of `galaxy-node can-stop`. */
   canStop: (signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
@@ -18,11 +18,15 @@ export interface NodeAdminDeps {
   /** The result of `galaxy-node workflow missing`. */
   missingTools?: () => Promise<unknown>;
   /** Validates an option's value, saves it in the configuration file and applies it. */
-  setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<Pick<OptionSet, 'overruledBy'>>;
+  setOption: (
+    name: (typeof WEB_EDITABLE_OPTIONS)[number],
+    value: unknown,
+    by: string,
+  ) => Promise<Pick<OptionChangeResult, 'overruledBy'>>;
 }
 
 const switchBody = z.object({
-  option: z.enum(SWITCHES),
+  option: z.enum(WEB_EDITABLE_OPTIONS),
   value: z.union([z.string(), z.number(), z.boolean(), z.null()]),
 });
 const CAN_STOP_MS = 60_000;

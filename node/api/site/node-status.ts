@@ -1,17 +1,17 @@
 /** Routes that report the node's status and the replication state of a user's datasets, for the /node page. */
 import { z } from 'zod';
-import type { NodeStatus } from '../../status/node-status.js';
-import { requireAccount, requireCaller } from '../http/auth.js';
+import type { NodeStatusReporter } from '../../status/node-status.js';
+import { requireAccount, requireAuthenticated } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { RouteFile } from '../http/route-file.js';
 import { entityId, entityIdParam, parse } from '../http/validation.js';
 
 const listQuery = z.object({ history: entityId.optional() });
 
-export function nodeStatusRoutes({ status }: { status: NodeStatus }): RouteFile {
+export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): RouteFile {
   return (app) => {
     app.get('/api/node/status', async (request, reply) => {
-      const caller = requireCaller(request);
+      const caller = requireAuthenticated(request);
       reply.header('cache-control', 'no-store');
       return { ...status.report({ admin: caller.admin, account: caller.account }), isAdmin: caller.admin };
     });

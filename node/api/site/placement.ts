@@ -1,14 +1,14 @@
 /** Routes for data placement rules. Users can read their own; their administrators can make an account local-only. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { isPurged } from '../../../protocol/account/records.js';
+import { isAccountPurged } from '../../../protocol/account/records.js';
 import { placementErrors } from '../../../protocol/calls/placement.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
-import { forbiddenProxy } from '../../../protocol/placement/proxies.js';
-import { proxiesOf } from '../../../protocol/wire/http-proxy.js';
+import { createForbiddenProxyError } from '../../../protocol/placement/proxies.js';
+import { getProxyingPeers } from '../../../protocol/wire/http-proxy.js';
 import { entityIdSchema } from '../../../protocol/wire/ids.js';
 import { accountErrors } from '../../accounts/errors.js';
-import type { UserPlacement } from '../../commands/user-placement.js';
+import type { UserPlacementService } from '../../commands/user-placement.js';
 import { hasKeyInUrl } from '../entrance/requests.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
@@ -17,12 +17,12 @@ import { parse } from '../http/validation.js';
 const user = z.object({ user_id: entityIdSchema });
 const change = z.strictObject({ localOnly: z.boolean() });
 
-export function placementRoutes(users: UserPlacement): RouteFile {
+export function placementRoutes(users: UserPlacementService): RouteFile {
   return (app, { accounts }) => {
     const administered = async (request: FastifyRequest) => {
       requireAdmin(request);
       const id = parse(user, request.params).user_id;
-      if (isPurged((await accounts.administration.user(id)).view)) throw accountErrors('not-found', { id });
+      if (isAccountPurged((await accounts.administration.user(id)).view)) throw accountErrors('not-found', { id });
       return id;
     };
     app.get('/api/node/placement', async (request, reply) => {
@@ -40,10 +40,10 @@ export function placementRoutes(users: UserPlacement): RouteFile {
  * Enforces placement rules on proxied requests, because a proxy can read the traffic. Users whose rules forbid the
  * proxy are sent to the node's own URL, and their shared data is withheld from readers who use that proxy.
  */
-export function refuseOutsideProxies(policy: PlacementPolicy): RouteFile {
+export function rejectForbiddenProxies(policy: PlacementPolicy): RouteFile {
   return (app, { options }) => {
     app.addHook('onRequest', (request, reply, done) => {
-      const proxies = proxiesOf(request.raw).filter((peer) => peer !== policy.self);
+      const proxies = getProxyingPeers(request.raw).filter((peer) => peer !== policy.self);
       if (proxies.length === 0 || request.caller === undefined || request.routeOptions.config?.public) return done();
       const { caller } = request;
       const own = policy.institutionOfPeer(policy.self);
@@ -60,7 +60,7 @@ export function refuseOutsideProxies(policy: PlacementPolicy): RouteFile {
         if (!hasKeyInUrl(request))
           return void reply.header('cache-control', 'no-store').redirect(url + request.url, 307);
       }
-      done(forbiddenProxy(policy.institutionOfPeer(proxy), policy.whyNot(account, proxy) ?? '', url));
+      done(createForbiddenProxyError(policy.institutionOfPeer(proxy), policy.whyNot(account, proxy) ?? '', url));
     });
   };
 }

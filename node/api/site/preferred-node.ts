@@ -3,14 +3,14 @@
  */
 import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
-import type { NetworkAccounts } from '../../network/neighbours.js';
+import type { NetworkAccountsClient } from '../../network/network-client.js';
 import { requireAccount } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
 
 const choice = z.object({ node: peerId });
 
-export function preferredNodeRoutes({ prefer }: Pick<NetworkAccounts, 'prefer'>): RouteFile {
+export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'prefer'>): RouteFile {
   return (app) => {
     app.get('/api/node/preferred', async (request, reply) => {
       reply.header('cache-control', 'no-store');

@@ -17,7 +17,11 @@ export const tourRoutes: Routes<'tours'> = (app, { tours }) => {
     '/api/tours',
     async (): Promise<Schemas['TourList']> =>
       tours.list().map(({ id, tour: { name, description, tags, requirements } }) => ({
-        ...{ id, name, description, tags, requirements },
+        id,
+        name,
+        description,
+        tags,
+        requirements,
       })),
   );
 

@@ -6,14 +6,14 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
-import { configuredImage, containersOf } from '../../toolbox/requirements/requirements.js';
+import { configuredImage, getToolContainers } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { flag, parse, texts, whole } from '../http/validation.js';
-import { NO_PACKAGE, toolRequirements } from '../serializers/requirement.js';
-import { newest } from './tool-dependencies.js';
+import { booleanParam, integerParam, parse, stringListParam } from '../http/validation.js';
+import { NULL_DEPENDENCY_STATUS, toolRequirements } from '../serializers/requirement.js';
+import { uniqueToolsById } from './tool-dependencies.js';
 
 interface Image {
   type: 'docker' | 'singularity';
@@ -26,7 +26,7 @@ interface Resolver {
   images(tool: Tool): Image[];
 }
 
-const commaTexts = texts.transform((values) => values.flatMap((value) => value.split(',')).filter(Boolean));
+const commaTexts = stringListParam.transform((values) => values.flatMap((value) => value.split(',')).filter(Boolean));
 
 const query = z.object({
   tool_id: z.string().max(1000).optional(),
@@ -34,9 +34,9 @@ const query = z.object({
   'tool_ids[]': commaTexts.optional(),
   resolver_type: z.string().max(255).optional(),
   container_type: z.string().max(255).optional(),
-  requirements_only: flag.default(false),
-  install: flag.default(false),
-  index: whole({ min: 0, max: 1000 }).optional(),
+  requirements_only: booleanParam.default(false),
+  install: booleanParam.default(false),
+  index: integerParam({ min: 0, max: 1000 }).optional(),
 });
 
 type ResolveQuery = z.output<typeof query>;
@@ -83,7 +83,7 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
   const all = (wanted: ResolveQuery): JsonObject[] => {
     const ids =
       wanted.tool_ids ?? wanted['tool_ids[]'] ?? (wanted.tool_id === undefined ? undefined : [wanted.tool_id]);
-    const requested = newest(toolbox.tools()).filter(({ id }) => ids === undefined || ids.includes(id));
+    const requested = uniqueToolsById(toolbox.tools()).filter(({ id }) => ids === undefined || ids.includes(id));
     return requested.map((tool) => resolve(tool, wanted));
   };
 
@@ -131,7 +131,7 @@ function statusOf(tool: Tool, resolvers: readonly Resolver[], wanted: ResolveQue
     const image = resolver.images(tool).find(fits);
     if (image !== undefined) return containerStatus(image, resolver);
   }
-  return NO_PACKAGE;
+  return NULL_DEPENDENCY_STATUS;
 }
 
 function containerStatus({ type, identifier }: Image, resolver: Resolver): JsonObject {
@@ -158,7 +158,7 @@ function serializeResolver({ type, model }: Resolver): JsonObject {
 }
 
 function explicitImages(tool: Tool): Image[] {
-  return containersOf(tool).map(({ type, image }) => ({ type, identifier: image }));
+  return getToolContainers(tool).map(({ type, image }) => ({ type, identifier: image }));
 }
 
 /** Returns the tool's explicit images in Singularity form. Docker images get a `docker://` prefix. */

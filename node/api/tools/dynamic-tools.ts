@@ -2,11 +2,11 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { type DynamicTool, nameOf } from '../../toolbox/user-tool/dynamic-tools.js';
+import { type DynamicTool, getDynamicToolId } from '../../toolbox/user-tool/dynamic-tools.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { parse } from '../http/validation.js';
-import { galaxyTime } from '../serializers/time.js';
+import { formatGalaxyTime } from '../serializers/time.js';
 
 const params = z.object({ id: z.string().max(64) });
 const createBody = z.object({
@@ -47,9 +47,13 @@ function serializeTool(tool: DynamicTool) {
   const { id, uuid, active, hidden, createdAt, representation } = tool;
   const text = (value: unknown) => (typeof value === 'string' || typeof value === 'number' ? String(value) : null);
   return {
-    ...{ id, uuid, active, hidden, representation },
-    create_time: galaxyTime(createdAt),
-    tool_id: nameOf(tool),
+    id,
+    uuid,
+    active,
+    hidden,
+    representation,
+    create_time: formatGalaxyTime(createdAt),
+    tool_id: getDynamicToolId(tool),
     tool_version: text(representation.version),
     tool_format: text(representation.class),
   };

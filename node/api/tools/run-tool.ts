@@ -7,7 +7,7 @@ import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js
 import type { Tool } from '../../toolbox/tool.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { seekTools } from '../http/seek-tools.js';
+import { failBackIfToolsMissing } from '../http/seek-tools.js';
 import { entityId, parse } from '../http/validation.js';
 
 /** Finds a tool by id and version. As in Galaxy, `latest` or an unknown version resolves to the newest. */
@@ -37,7 +37,7 @@ export async function findToolToRun(
 ): Promise<Tool> {
   const own = caller.view && deps.userTools.tool(caller.view, caller, id);
   if (own) return own;
-  await seekTools(deps, { caller }, [{ id, version }]);
+  await failBackIfToolsMissing(deps, { caller }, [{ id, version }]);
   return findTool(deps, { caller }, id, version);
 }
 

@@ -7,13 +7,13 @@ import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { GENOME_TABLES } from '../../data/visualizations/start.js';
+import { GENOME_DATA_TABLES } from '../../data/visualizations/initial-config.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import {
   columnNames,
+  getTableRowDetails,
   removeDataTableRow,
-  type TableField,
-  tableField,
+  type TableRowDetails,
 } from '../../toolbox/data-tables/table-fields.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
@@ -35,9 +35,9 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
     if (table === undefined) throw apiErrors('no-such', { what: 'data table', id: name });
     return table;
   };
-  const fieldOf = async (params: unknown): Promise<TableField> => {
+  const fieldOf = async (params: unknown): Promise<TableRowDetails> => {
     const { field: value } = parse(fieldParams, params);
-    const field = await tableField(tableOf(params), value);
+    const field = await getTableRowDetails(tableOf(params), value);
     if (field === undefined) throw apiErrors('no-such', { what: 'data table entry', id: value });
     return field;
   };
@@ -85,7 +85,7 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
 
 function requireReader(request: FastifyRequest): void {
   const { table } = request.params as { table: string };
-  if ((GENOME_TABLES as readonly string[]).includes(table)) requireAccount(request);
+  if ((GENOME_DATA_TABLES as readonly string[]).includes(table)) requireAccount(request);
   else requireAdmin(request);
 }
 

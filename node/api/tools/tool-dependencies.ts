@@ -8,14 +8,14 @@ import { shedErrors } from '../../toolbox/shed/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { existing } from '../http/errors.js';
-import { commaList } from '../http/queries.js';
+import { requireFound } from '../http/errors.js';
+import { commaListSchema } from '../http/queries.js';
 import { parse } from '../http/validation.js';
 import { packageStatus, toolRequirements } from '../serializers/requirement.js';
 
 const summaryQuery = z.object({
   index_by: z.enum(['requirements', 'tools']).default('requirements'),
-  tool_ids: commaList.optional(),
+  tool_ids: commaListSchema.optional(),
   resolver_type: z.string().max(255).optional(),
 });
 const installBody = z.object({ tool_ids: z.array(z.string().max(1024)).min(1).max(1000) });
@@ -25,7 +25,7 @@ export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox
     requireAdmin(request);
     const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parse(summaryQuery, request.query);
     const rows = new Map<string, { requirements: JsonObject[]; status: JsonObject[]; tool_ids: string[] }>();
-    for (const tool of newest(toolbox.tools())) {
+    for (const tool of uniqueToolsById(toolbox.tools())) {
       if (wanted !== undefined && by === 'tools' && !wanted.includes(tool.id)) continue;
       const packages = toolbox.packages?.(tool) ?? [];
       if (packages.length === 0) continue;
@@ -41,7 +41,7 @@ export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox
 
   app.post('/api/dependency_resolvers/toolbox/install', async (request) => {
     requireAdmin(request);
-    const tools = parse(installBody, request.body).tool_ids.map((id) => existing(toolbox.tool(id), 'tool', id));
+    const tools = parse(installBody, request.body).tool_ids.map((id) => requireFound(toolbox.tool(id), 'tool', id));
     const reasons = await sheds.installPrograms?.(tools.map(({ id }) => id));
     if (reasons !== undefined) throw shedErrors('no-programs', { reasons });
     return tools.map((tool) => ({ tool_ids: [tool.id], status: toolbox.packages?.(tool).map(packageStatus) ?? [] }));
@@ -55,7 +55,7 @@ export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox
 };
 
 /** Deduplicates tools by id, retaining the first occurrence. */
-export function newest(tools: readonly Tool[]): Tool[] {
+export function uniqueToolsById(tools: readonly Tool[]): Tool[] {
   const seen = new Set<string>();
   return tools.filter(({ id }) => !seen.has(id) && seen.add(id));
 }

@@ -2,7 +2,7 @@
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { isWebClient } from '../http/web-client.js';
-import { panelView } from '../serializers/tool-panel.js';
+import { serializeToolPanelView } from '../serializers/tool-panel.js';
 
 const DEFAULT_VIEW = {
   id: 'default',
@@ -22,6 +22,6 @@ export const toolPanelRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
     const { view } = request.params as { view: string };
     if (EMPTY_VIEWS.has(view)) return {};
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
-    return panelView(toolbox, request.caller.admin, !isWebClient(request));
+    return serializeToolPanelView(toolbox, request.caller.admin, !isWebClient(request));
   });
 };

@@ -5,11 +5,11 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ToolRequestRecord } from '../../../protocol/account/records.js';
-import { requireHistory } from '../http/auth.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendText } from '../http/text.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { sendJsonString } from '../http/text.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
 import { findToolToRun, runTool } from './run-tool.js';
 
 type Uses =
@@ -32,14 +32,14 @@ const jobBody = z.object({
   history_id: entityId.nullish(),
   inputs: z.record(z.string(), z.json()).nullish(),
   rerun_remap_job_id: entityId.nullish(),
-  use_cached_jobs: flag.nullish(),
+  use_cached_jobs: booleanParam.nullish(),
 });
 
 export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   const { histories, toolRequests } = deps;
 
   app.post('/api/jobs', async (request, reply) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const body = parse(jobBody, request.body);
     const name = body.tool_uuid ?? body.tool_id;
     if (!name) throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
@@ -60,7 +60,7 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/tool_requests/:id', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const record = toolRequests.get(view, entityIdParam(request.params));
     return {
       ...serializeRequest(record),
@@ -74,13 +74,13 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/tool_requests/:id/state', async (request, reply) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     toolRequests.get(view, entityIdParam(request.params));
-    return sendText(reply, 'submitted');
+    return sendJsonString(reply, 'submitted');
   });
 
   app.get('/api/histories/:id/tool_requests', async (request) => {
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     return toolRequests.ofHistory(view, id).map(serializeRequest);
   });

@@ -7,21 +7,21 @@
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
-import { toolContext } from '../../jobs/submit/tool-context.js';
-import { fileUrl, hostOf } from '../../remote/reach.js';
-import { inOwnWords, type SiteAnswer, siteAddress } from '../../toolbox/data-source.js';
+import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
+import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { getBareHostname, parseDownloadUrl } from '../../remote/allowed-hosts.js';
+import { buildDataSourceUrl, type DataSourceResponse, translateDataSourceResponse } from '../../toolbox/data-source.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { isNobody, requireAccount } from '../http/auth.js';
+import { isAnonymousCaller, requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { entryPage } from '../http/entry-page.js';
+import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
-import { requestAddress } from '../http/request-address.js';
+import { getRequestBaseUrl } from '../http/request-address.js';
 import { parse } from '../http/validation.js';
-import { urlSource } from '../uploads/upload-source.js';
-import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
+import { parseUrlUploadSource } from '../uploads/upload-source.js';
+import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 
-type Uses = UploadUses | 'toolbox' | 'blobs' | 'tables';
+type Uses = UploadDepKeys | 'toolbox' | 'blobs' | 'tables';
 
 const PATH = '/tool_runner';
 /** Query parameter that carries the session-bound CSRF token in the return URL. */
@@ -36,7 +36,7 @@ const siteParamsSchema = z.record(
   z.union([z.string(), z.array(z.string()).transform((all) => all.at(-1) ?? '')]),
 );
 
-export const toolRunnerRoutes: Routes<Uses> = (app, deps) => {
+export const dataSourceToolRoutes: Routes<Uses> = (app, deps) => {
   const { toolbox, options } = deps;
   const sourceTool = (id: unknown) => {
     const tool = typeof id === 'string' ? toolbox.tool(id) : undefined;
@@ -47,14 +47,14 @@ export const toolRunnerRoutes: Routes<Uses> = (app, deps) => {
     const { tool_id: id } = parse(toolQuery, request.query);
     const found = sourceTool(id);
     if (found === undefined) throw apiErrors('no-such', { what: 'data source', id });
-    if (isNobody(request.caller)) return signInFirst(request, reply);
+    if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
     const back = (path: string) => {
-      const url = new URL(path, requestAddress(request, options.publicUrl));
+      const url = new URL(path, getRequestBaseUrl(request, options.publicUrl));
       url.searchParams.set('tool_id', id);
       url.searchParams.set(TOKEN_PARAM, getReturnToken(request, id));
       return url.href;
     };
-    return reply.header('cache-control', 'no-store').redirect(siteAddress(found.source, back), 302);
+    return reply.header('cache-control', 'no-store').redirect(buildDataSourceUrl(found.source, back), 302);
   });
 
   app.post(PATH, { config: { public: true } }, async (request, reply) => {
@@ -75,10 +75,10 @@ export const toolRunnerRoutes: Routes<Uses> = (app, deps) => {
     if (found === undefined) return reply.callNotFound();
     const { tool, source } = found;
     const { [TOKEN_PARAM]: visit, key: _, ...siteParams } = parse(siteParamsSchema, request.query);
-    const translated = inOwnWords(source, siteParams);
+    const translated = translateDataSourceResponse(source, siteParams);
     if (!translated.URL)
       return reply.redirect(`${PATH}/data_source_redirect?tool_id=${encodeURIComponent(tool.id)}`, 302);
-    if (isNobody(request.caller)) return signInFirst(request, reply);
+    if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
     if (request.caller.via === 'session' && visit !== getReturnToken(request, tool.id))
       return sendConfirmationPage(request, reply, tool, translated);
     await importFromSite(deps, request, tool, siteParams, translated);
@@ -94,15 +94,15 @@ async function importFromSite(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   tool: Tool,
-  siteParams: SiteAnswer,
-  translated: SiteAnswer,
+  siteParams: DataSourceResponse,
+  translated: DataSourceResponse,
 ): Promise<void> {
   const caller = requireAccount(request);
   const history = await deps.histories.target(caller.view, undefined);
-  const context = toolContext(caller.view, history.id, deps);
+  const context = createToolContext(caller.view, history.id, deps);
   const [output] = deps.toolbox.outputPlan(tool, { state: { ...translated }, inputs: {} }, context).outputs;
   const type = translated.data_type || output?.extension || 'auto';
-  const source = urlSource(translated.URL ?? '');
+  const source = parseUrlUploadSource(translated.URL ?? '');
   // With `URL_method=post`, send the site's parameters back to it together with the translated ones.
   const isForm = source.kind === 'url' && translated.URL_method === 'post';
   const form = new URLSearchParams({ ...siteParams, ...translated }).toString();
@@ -118,7 +118,7 @@ async function importFromSite(
     source: isForm ? { ...source, form } : source,
   };
   const files = new Map();
-  const items = await resolveItems(deps, caller, [planned], {}, files);
+  const items = await resolveUploadItems(deps, caller, [planned], {}, files);
   await submitUpload(deps, caller, { history: history.id, tool: '__DATA_FETCH__', items }, files);
 }
 
@@ -130,21 +130,21 @@ function sendConfirmationPage(
   request: FastifyRequest,
   reply: FastifyReply,
   tool: Tool,
-  translated: SiteAnswer,
+  translated: DataSourceResponse,
 ): FastifyReply {
   const url = new URL(request.url, 'http://node');
   url.searchParams.set(TOKEN_PARAM, getReturnToken(request, tool.id));
-  const from = fileUrl(translated.URL ?? '');
+  const from = parseDownloadUrl(translated.URL ?? '');
   return reply
     .header('cache-control', 'no-store')
-    .header(POLICY_HEADER, contentPolicy({ 'frame-ancestors': "'none'" }))
+    .header(CSP_HEADER, buildContentSecurityPolicy({ 'frame-ancestors': "'none'" }))
     .header('x-frame-options', 'DENY')
     .type('text/html; charset=utf-8')
     .send(
-      entryPage({
+      renderInterstitialPage({
         title: `Data from ${tool.name}`,
         text: [
-          `Another website wants to import data into your history from ${from ? hostOf(from) : 'an invalid address'}.`,
+          `Another website wants to import data into your history from ${from ? getBareHostname(from) : 'an invalid address'}.`,
           'If you did not request this data, close this page.',
         ],
         link: { url: `${url.pathname}${url.search}`, text: 'Import into my history' },

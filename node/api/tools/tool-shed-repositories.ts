@@ -1,11 +1,19 @@
 /** /api/tool_shed_repositories: what BioBlend and Ephemeris call to list, install and remove tools. For administrators only. */
 import { z } from 'zod';
-import { keyOf, labelOf, namePart, revision, shedAddress, shedHost, shedOf } from '../../toolbox/shed/names.js';
+import {
+  formatRepositoryLabel,
+  getShedRepositoryKey,
+  parseShedOrigin,
+  revision,
+  shedHost,
+  shedNameSchema,
+  shedUrlSchema,
+} from '../../toolbox/shed/names.js';
 import type { RepositoryState } from '../../toolbox/shed/shed-service.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { apiErrors, existing } from '../http/errors.js';
-import { entityId, flag, parse } from '../http/validation.js';
+import { apiErrors, requireFound } from '../http/errors.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
 
 const PATH = '/api/tool_shed_repositories';
 
@@ -14,14 +22,19 @@ const listQuery = z.object({
   name: shortText.optional(),
   owner: shortText.optional(),
   changeset: shortText.optional(),
-  deleted: flag.optional(),
-  uninstalled: flag.optional(),
+  deleted: booleanParam.optional(),
+  uninstalled: booleanParam.optional(),
 });
-const named = z.object({ tool_shed_url: shedAddress, name: namePart, owner: namePart, changeset_revision: revision });
+const named = z.object({
+  tool_shed_url: shedUrlSchema,
+  name: shedNameSchema,
+  owner: shedNameSchema,
+  changeset_revision: revision,
+});
 /** `install_tool_dependencies` is not read: it asks for the Tool Shed's own package recipes, which conda has replaced. */
 const installBody = named.extend({
-  install_repository_dependencies: flag.nullish(),
-  install_resolver_dependencies: flag.nullish(),
+  install_repository_dependencies: booleanParam.nullish(),
+  install_resolver_dependencies: booleanParam.nullish(),
   tool_panel_section_id: shortText.nullish(),
   new_tool_panel_section_label: shortText.nullish(),
 });
@@ -30,7 +43,7 @@ const withId = z.object({ id: entityId });
 export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   const byId = async (given: unknown) => {
     const { id } = parse(withId, given);
-    return existing(await sheds.get(id), 'repository', id);
+    return requireFound(await sheds.get(id), 'repository', id);
   };
   const remove = async (one: RepositoryState) => {
     await sheds.remove(one);
@@ -52,12 +65,14 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
     requireAdmin(request);
     const { id } = parse(withId.partial(), request.query);
     const all = await sheds.list();
-    const held = new Set(all.map((one) => `${keyOf(one)}@${one.revision}`));
-    const toCheck = id === undefined ? new Map(all.map((one) => [keyOf(one), one])).values() : [await byId({ id })];
+    const held = new Set(all.map((one) => `${getShedRepositoryKey(one)}@${one.revision}`));
+    const toCheck =
+      id === undefined ? new Map(all.map((one) => [getShedRepositoryKey(one), one])).values() : [await byId({ id })];
     const newer: string[] = [];
     for (const one of toCheck) {
       const newest = await sheds.newest(one);
-      if (!held.has(`${keyOf(one)}@${newest}`)) newer.push(labelOf({ ...one, revision: newest }));
+      if (!held.has(`${getShedRepositoryKey(one)}@${newest}`))
+        newer.push(formatRepositoryLabel({ ...one, revision: newest }));
     }
     const message = newer.length === 0 ? 'There are no newer revisions.' : `Newer revisions: ${newer.join(', ')}.`;
     return { status: 'ok', message };
@@ -74,7 +89,10 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
       const body = parse(installBody, request.body);
       const added = await sheds.install(
         {
-          ...{ shed: body.tool_shed_url, owner: body.owner, name: body.name, revision: body.changeset_revision },
+          shed: body.tool_shed_url,
+          owner: body.owner,
+          name: body.name,
+          revision: body.changeset_revision,
           section: {
             id: body.tool_panel_section_id || undefined,
             label: body.new_tool_panel_section_label || undefined,
@@ -93,10 +111,10 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   app.delete(PATH, async (request) => {
     requireAdmin(request);
     const { tool_shed_url: shed, owner, name, changeset_revision: at } = parse(named, request.query);
-    const key = keyOf({ shed: shedOf(shed), owner, name });
-    const found = (await sheds.list()).find((one) => keyOf(one) === key && one.revision === at);
+    const key = getShedRepositoryKey({ shed: parseShedOrigin(shed), owner, name });
+    const found = (await sheds.list()).find((one) => getShedRepositoryKey(one) === key && one.revision === at);
     if (found !== undefined) return remove(found);
-    throw apiErrors('no-such', { what: 'repository', id: labelOf({ owner, name, revision: at }) });
+    throw apiErrors('no-such', { what: 'repository', id: formatRepositoryLabel({ owner, name, revision: at }) });
   });
 
   app.delete(`${PATH}/:id`, async (request) => {
@@ -108,11 +126,19 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
 function serializeRepository({ id, shed, owner, name, revision: at, number, status, error }: RepositoryState) {
   return {
     model_class: 'ToolShedRepository',
-    ...{ id, name, owner, status, tool_shed: shedHost(shed) },
-    ...{ changeset_revision: at, installed_changeset_revision: at },
+    id,
+    name,
+    owner,
+    status,
+    tool_shed: shedHost(shed),
+    changeset_revision: at,
+    installed_changeset_revision: at,
     ctx_rev: number === undefined ? null : String(number),
     error_message: error ?? '',
-    ...{ deleted: false, uninstalled: false, dist_to_shed: false, tool_shed_status: null },
+    deleted: false,
+    uninstalled: false,
+    dist_to_shed: false,
+    tool_shed_status: null,
     url: `${PATH}/${id}`,
   };
 }

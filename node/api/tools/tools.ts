@@ -7,29 +7,29 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { ToolRunResult } from '../../jobs/submit/run-tool.js';
-import { readChoices, toolContext } from '../../jobs/submit/tool-context.js';
+import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-context.js';
 import { CONVERTER_INPUT } from '../../toolbox/conversions.js';
-import { parameterSchema } from '../../toolbox/parameters/parameter-schema.js';
-import { lineageKey } from '../../toolbox/shed-tools.js';
+import { buildParameterSchema } from '../../toolbox/parameters/parameter-schema.js';
+import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import { lineageOf, shortToolId } from '../../toolbox/tool-address.js';
+import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { isYaml } from '../../toolbox/wrapper/wrapper-file.js';
-import { requireAdmin, requireHistory } from '../http/auth.js';
+import { requireAdmin, requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { jsonField, readForm, releaseAll } from '../http/form-body.js';
-import { LongList } from '../http/long-json.js';
-import { isKnown } from '../http/ranges.js';
-import { entityId, flag, parse } from '../http/validation.js';
+import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { matchesIfNoneMatch } from '../http/ranges.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
-import { datasetDetailed, namedOutput } from '../serializers/dataset.js';
+import { datasetDetailed, withOutputName } from '../serializers/dataset.js';
 import { jobSummary } from '../serializers/job.js';
-import { longCollection } from '../serializers/long-collection.js';
+import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { packageStatus, toolRequirements } from '../serializers/requirement.js';
-import { isListed, sectionsWithTools, testToolIds } from '../serializers/tool-panel.js';
-import { toolTest } from '../serializers/tool-tests.js';
+import { isToolListed, sectionsWithTools, testToolIds } from '../serializers/tool-panel.js';
+import { serializeToolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
-import { resolveItems, submitUpload } from '../uploads/uploads.js';
+import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
 
 /** Request body for converting a dataset, or all datasets of a collection. */
@@ -58,16 +58,16 @@ type Uses =
   | 'notices';
 
 const listQuery = z.object({
-  in_panel: flag.optional(),
+  in_panel: booleanParam.optional(),
   q: z.string().max(1000).optional(),
   tool_id: z.string().max(1000).optional(),
-  trackster: flag.optional(),
+  trackster: booleanParam.optional(),
   view: z.string().max(100).optional(),
 });
 
 const showQuery = z.object({
-  io_details: flag.optional(),
-  link_details: flag.optional(),
+  io_details: booleanParam.optional(),
+  link_details: booleanParam.optional(),
   tool_version: z.string().max(255).optional(),
   version: z.string().max(255).optional(),
   tool_uuid: z.string().max(64).optional(),
@@ -92,7 +92,7 @@ const runBody = z.object({
   history_id: entityId.nullish(),
   input_format: z.enum(['legacy', '21.01']).optional(),
   /** Whether to reuse the outputs of an earlier job with the same inputs. */
-  use_cached_job: flag.nullish(),
+  use_cached_job: booleanParam.nullish(),
 });
 
 /** Maximum number of tool search results. */
@@ -106,11 +106,13 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     if (query.q !== undefined) return search(deps, query.q, request.caller.admin);
     const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
     if (query.tool_id !== undefined) {
-      const wanted = [shortToolId(query.tool_id), lineageOf(query.tool_id)];
+      const wanted = [shortToolId(query.tool_id), stripToolIdVersion(query.tool_id)];
       const isShort = wanted[0] === query.tool_id;
       return toolbox
         .tools()
-        .filter((tool) => wanted.includes(lineageKey(tool)) || (isShort && shortToolId(tool.id) === wanted[0]))
+        .filter(
+          (tool) => wanted.includes(getVersionlessToolId(tool)) || (isShort && shortToolId(tool.id) === wanted[0]),
+        )
         .map(describe);
     }
     if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin, !isWebClient(request));
@@ -119,7 +121,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     const unseen = (via === 'session' || via === 'visitor') && !admin ? testToolIds(toolbox) : new Set<string>();
     return toolbox
       .tools()
-      .filter((tool) => isListed(tool, admin) && !unseen.has(lineageKey(tool)))
+      .filter((tool) => isToolListed(tool, admin) && !unseen.has(getVersionlessToolId(tool)))
       .map(describe);
   });
 
@@ -127,7 +129,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(toolRequirements));
 
   app.post('/api/tools', async (request, reply) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { fields, files } = await readForm(request, deps.uploads);
     try {
       const body = parse(runBody, fields);
@@ -141,7 +143,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
           const field = `files_${index}|file_data`;
           return files.has(field) || inputs[field] != null;
         };
-        const items = await resolveItems(deps, caller, planLegacyUpload(inputs, has), inputs, files);
+        const items = await resolveUploadItems(deps, caller, planLegacyUpload(inputs, has), inputs, files);
         return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
       }
       const tool = await findToolToRun(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);
@@ -151,7 +153,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       if (submitted === undefined) return reply;
       return serializeToolRun(deps, caller.account, caller.view, submitted);
     } finally {
-      await releaseAll(files.values());
+      await releaseUploadedFiles(files.values());
     }
   });
 
@@ -184,7 +186,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       case 'parameter_request_schema':
       case 'parameter_landing_request_schema':
       case 'parameter_test_case_xml_schema':
-        return parameterSchema(toolbox.definitions?.(tool) ?? [], SCHEMAS[part]);
+        return buildParameterSchema(toolbox.definitions?.(tool) ?? [], SCHEMAS[part]);
       case 'icon':
         return sendIcon(request, reply, tool.id, await toolbox.icon?.(tool));
       case 'test_data':
@@ -208,7 +210,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   app.post('/api/tools/*', async (request, reply) => {
     const { id, part } = splitToolPath(toolPath(request));
     if (part === 'convert') {
-      const caller = requireHistory(request);
+      const caller = requireAnyAccount(request);
       const { src, id: source, history_id: wanted } = parse(conversionBody, request.body);
       const tool = findTool(deps, request, id, undefined);
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
@@ -277,16 +279,16 @@ function sendIcon(
   if (icon === undefined) throw apiErrors('no-such', { what: 'icon for the tool', id });
   const etag = `"${createHash('sha256').update(icon).digest('base64url')}"`;
   reply.header('etag', etag).header('cache-control', 'private, max-age=86400');
-  if (isKnown(request.headers['if-none-match'], etag)) return reply.code(304).send();
+  if (matchesIfNoneMatch(request.headers['if-none-match'], etag)) return reply.code(304).send();
   return reply.type('image/png').send(icon);
 }
 
 function versionsOf(toolbox: Toolbox, of: Tool): Tool[] {
-  return toolbox.tools().filter((tool) => lineageKey(tool) === lineageKey(of));
+  return toolbox.tools().filter((tool) => getVersionlessToolId(tool) === getVersionlessToolId(of));
 }
 
 function testsOf(toolbox: Toolbox, tools: readonly Tool[]): JsonObject[] {
-  return tools.flatMap((tool) => (toolbox.tests?.(tool) ?? []).map((test) => toolTest(tool, test)));
+  return tools.flatMap((tool) => (toolbox.tests?.(tool) ?? []).map((test) => serializeToolTest(tool, test)));
 }
 
 async function buildForm(
@@ -296,13 +298,13 @@ async function buildForm(
   body: z.output<typeof buildBody>,
 ): Promise<JsonObject> {
   const { toolbox, histories } = deps;
-  const { view } = requireHistory(request);
+  const { view } = requireAnyAccount(request);
   const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
-  const inputs = landing ? landing.state : jsonField(body.inputs ?? {}, 'inputs');
-  if (history) await readChoices(view, history, deps);
+  const inputs = landing ? landing.state : parseJsonField(body.inputs ?? {}, 'inputs');
+  if (history) await preloadFormOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
-  return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
+  return toolbox.form(tool, createToolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
 }
 
 const inputsSchema = z.record(z.string(), z.json());
@@ -311,10 +313,10 @@ const inputsSchema = z.record(z.string(), z.json());
  * Collects tool inputs from the `inputs` field (object or JSON string) and from legacy top-level `param|name` fields.
  */
 function inputsOf(fields: Record<string, unknown>): JsonObject {
-  const inner = parse(inputsSchema, jsonField(fields.inputs ?? {}, 'inputs'));
+  const inner = parse(inputsSchema, parseJsonField(fields.inputs ?? {}, 'inputs'));
   const legacy: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (name.slice(1, -1).includes('|')) legacy[name] = jsonField(value, name);
+    if (name.slice(1, -1).includes('|')) legacy[name] = parseJsonField(value, name);
   }
   return { ...parse(inputsSchema, legacy), ...inner } as JsonObject;
 }
@@ -333,17 +335,17 @@ function serializeToolRun(
       return [{ name, id }];
     });
   const shaped = (named: { name: string; id: string }[]) =>
-    new LongList(named, ({ name, id }) =>
-      namedOutput(longCollection(collections, view, collections.get(view, id)), name),
+    new LazyJsonList(named, ({ name, id }) =>
+      withOutputName(serializeCollectionLazily(collections, view, collections.get(view, id)), name),
     );
   const outputs = submitted.flatMap((one) => Object.entries(one.outputs));
   const records = submitted.flatMap(({ job }) => view.get('job', job) ?? []);
   return {
-    outputs: new LongList(outputs, ([name, id]) =>
-      namedOutput(datasetDetailed(datasets.get(view, id), datatypes, account), name),
+    outputs: new LazyJsonList(outputs, ([name, id]) =>
+      withOutputName(datasetDetailed(datasets.get(view, id), datatypes, account), name),
     ),
     output_collections: shaped(submitted.flatMap((one) => collectionsOf(one.collections))),
-    jobs: new LongList(records, (record) => jobSummary({ view, record, local: jobs.local(record.id) })),
+    jobs: new LazyJsonList(records, (record) => jobSummary({ view, record, local: jobs.local(record.id) })),
     implicit_collections: shaped(collectionsOf(implicit)),
     produces_entry_points:
       first !== undefined && toolbox.tool(first.tool, first.toolVersion)?.entryPoints !== undefined,
@@ -356,7 +358,7 @@ function search({ toolbox }: Pick<ApiDeps, 'toolbox'>, query: string, isAdmin: b
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   const scored = toolbox
     .tools()
-    .filter((tool) => isListed(tool, isAdmin))
+    .filter((tool) => isToolListed(tool, isAdmin))
     .map((tool) => {
       const name = `${shortToolId(tool.id)} ${tool.name}`.toLowerCase();
       const all = `${name} ${tool.description} ${tool.section.name} ${tool.help}`.toLowerCase();

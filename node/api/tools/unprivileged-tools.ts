@@ -3,18 +3,18 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { toolContext } from '../../jobs/submit/tool-context.js';
-import { runtimeModel } from '../../toolbox/parameters/parameter-schema.js';
+import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { buildRuntimeInputsSchema } from '../../toolbox/parameters/parameter-schema.js';
 import type { UserTool } from '../../toolbox/user-tool/user-tools.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { entityId, flag, parse } from '../http/validation.js';
-import { galaxyTime } from '../serializers/time.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
+import { formatGalaxyTime } from '../serializers/time.js';
 
 type ToolResponse = components['schemas']['UnprivilegedToolResponse'];
 type Uses = 'userTools' | 'toolbox' | 'histories' | 'datatypes' | 'blobs' | 'tables';
 
-const listQuery = z.object({ active: flag.optional() });
+const listQuery = z.object({ active: booleanParam.optional() });
 const buildQuery = z.object({ history_id: entityId.optional() });
 const representation = z.record(z.string(), z.json());
 const createBody = z.object({
@@ -64,14 +64,14 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     const history = history_id === undefined ? histories.pickCurrent(view) : histories.own(view, history_id);
     if (history) await histories.catchUp(view, [history]);
-    return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), {});
+    return toolbox.form(tool, createToolContext(view, history?.id ?? '', deps), {});
   });
 
   app.post('/api/unprivileged_tools/runtime_model', async (request) => {
     requireAccount(request);
     const body = parse(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
-    return runtimeModel(toolbox.definitions?.(tool) ?? []);
+    return buildRuntimeInputsSchema(toolbox.definitions?.(tool) ?? []);
   });
 };
 
@@ -85,7 +85,7 @@ function serializeTool({ uuid, record }: UserTool): ToolResponse {
     hidden,
     tool_id: text(written.id) ?? uuid,
     tool_format: text(written.class),
-    create_time: galaxyTime(createdAt),
+    create_time: formatGalaxyTime(createdAt),
     representation: { ...written },
     representation_status: 'ok',
     representation_errors: [],

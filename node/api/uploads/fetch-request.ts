@@ -6,22 +6,22 @@
 
 import { z } from 'zod';
 import { sampleSheet } from '../../../protocol/account/entries.js';
-import { ranksOf } from '../../data/collections/new-collection.js';
-import { checkedSheet } from '../../data/collections/sample-sheet.js';
-import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
+import { splitCollectionType } from '../../data/collections/new-collection.js';
+import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
+import { columnDefinitionsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { BASE64, lastingUri } from '../../data/datasets/origin-uri.js';
-import { assignFiles, compositeFiles, compositePage } from '../../formats/datatypes/composite.js';
-import type { ExtraFile, FetchArchive, FetchCollection, FileHash } from '../../jobs/job.js';
-import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
-import type { PlannedItem, PlannedPlace, PlannedSource } from '../../jobs/upload/planned-item.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { flag, jsonText, parse } from '../http/validation.js';
-import { nameOf, sourceFields, sourceOf } from './upload-source.js';
+import { BASE64_URL_SCHEME, getStorableUri } from '../../data/datasets/origin-uri.js';
+import { compositeFiles, matchCompositeFiles, renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
+import type { ExtraFile, FileHash, UploadArchiveOptions, UploadCollectionSpec } from '../../jobs/job.js';
+import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
+import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from '../../jobs/upload/planned-item.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { acceptJsonString, booleanParam, parse } from '../http/validation.js';
+import { getDefaultUploadName, parseUploadSource, uploadSourceFields } from './upload-source.js';
 
 export interface PlannedFetch {
-  items: PlannedItem[];
-  collections: FetchCollection[];
+  items: PlannedUploadItem[];
+  collections: UploadCollectionSpec[];
   /** The destination library or library folder. Undefined for uploads into a history. */
   library: LibraryDestination | undefined;
 }
@@ -29,7 +29,10 @@ export interface PlannedFetch {
 export type LibraryDestination = z.output<typeof libraryDestination>;
 
 /** Schema of a reference to an earlier resumable upload, as sent in `files_N|file_data`. */
-export const uploadReference = z.object({ session_id: z.string().max(200), name: z.string().max(1024).nullish() });
+export const uploadReferenceSchema = z.object({
+  session_id: z.string().max(200),
+  name: z.string().max(1024).nullish(),
+});
 
 /** Maximum number of extra files per dataset. */
 const EXTRA_MAX = 100;
@@ -39,32 +42,32 @@ const DEPTH_MAX = 10;
 const INFO_CHARS_MAX = 2048;
 
 /** Schema of an `elements` (or `items`) list. Entries may be nested, so each is validated when it is visited. */
-const list = z.array(z.unknown()).max(FETCH_ITEMS_MAX).nullish();
+const list = z.array(z.unknown()).max(UPLOAD_ITEMS_MAX).nullish();
 const within = {
   elements: list,
   items: list,
   elements_from: z.string().max(50).nullish(),
   items_from: z.string().max(50).nullish(),
-  fuzzy_root: flag.nullish(),
+  fuzzy_root: booleanParam.nullish(),
 };
 const label = z.union([z.string().max(1024), z.number(), z.boolean()]).nullish();
-const tags = tagTexts.nullish();
+const tags = requestTagsSchema.nullish();
 /** Schema of `link_data_only`: a boolean, or `link_to_files` / `copy_files` as server folder imports send it. */
-export const linking = z.union([
-  flag,
+export const linkDataOnlySchema = z.union([
+  booleanParam,
   z.enum(['link_to_files', 'copy_files']).transform((how) => how === 'link_to_files'),
 ]);
 const uploadOptions = {
-  auto_decompress: flag.nullish(),
-  to_posix_lines: flag.nullish(),
-  space_to_tab: flag.nullish(),
-  link_data_only: linking.nullish(),
-  deferred: flag.nullish(),
+  auto_decompress: booleanParam.nullish(),
+  to_posix_lines: booleanParam.nullish(),
+  space_to_tab: booleanParam.nullish(),
+  link_data_only: linkDataOnlySchema.nullish(),
+  deferred: booleanParam.nullish(),
 };
 
 const element = z.looseObject({
-  ...sourceFields,
-  src: sourceFields.src.nullish(),
+  ...uploadSourceFields,
+  src: uploadSourceFields.src.nullish(),
   ...within,
   ...uploadOptions,
   name: label,
@@ -85,16 +88,16 @@ type Element = z.output<typeof element>;
 const rowElement = z.looseObject({ name: label, row: sampleSheet.shape.rows.valueType.nullish() });
 
 const extraFile = z.object({
-  ...sourceFields,
-  src: sourceFields.src.nullish(),
+  ...uploadSourceFields,
+  src: uploadSourceFields.src.nullish(),
   name: z
     .string()
     .max(255)
     .regex(/^[^\0\\]*$/, 'must be a relative path'),
 });
 
-const extraLevel = z.object({ ...sourceFields, src: sourceFields.src.nullish(), ...within });
-const compositePart = z.object({ ...sourceFields, name: label });
+const extraLevel = z.object({ ...uploadSourceFields, src: uploadSourceFields.src.nullish(), ...within });
+const compositePart = z.object({ ...uploadSourceFields, name: label });
 const compositeMetadata = z.object({
   base_name: z
     .string()
@@ -114,25 +117,25 @@ const libraryDestination = z.discriminatedUnion('type', [
 ]);
 
 const target = z.looseObject({
-  ...sourceFields,
-  src: sourceFields.src.nullish(),
+  ...uploadSourceFields,
+  src: uploadSourceFields.src.nullish(),
   ...within,
   ...uploadOptions,
   destination: z.looseObject({ type: z.string().max(50) }),
   collection_type: z.string().max(255).nullish(),
   name: label,
   tags,
-  column_definitions: columnDefinitions.nullish(),
+  column_definitions: columnDefinitionsSchema.nullish(),
   rows: sampleSheet.shape.rows.nullish(),
 });
 
 const fetchBody = z.object({
-  targets: jsonText(z.array(target).min(1).max(100)),
+  targets: acceptJsonString(z.array(target).min(1).max(100)),
   ...uploadOptions,
-  allow_failed_collections: flag.nullish(),
+  allow_failed_collections: booleanParam.nullish(),
 });
 
-type PlannedExtra = ExtraFile<PlannedSource>[];
+type PlannedExtra = ExtraFile<PlannedUploadSource>[];
 type UploadOptions = Partial<Record<keyof typeof uploadOptions, boolean | null | undefined>>;
 
 /**
@@ -140,7 +143,7 @@ type UploadOptions = Partial<Record<keyof typeof uploadOptions, boolean | null |
  * @throws `api/bad-parameter`, `datasets/collection-type`, `uploads/bad-request`, `uploads/by-url`,
  * `uploads/not-offered`
  */
-export function planTargets(body: unknown): PlannedFetch {
+export function planFetchTargets(body: unknown): PlannedFetch {
   const request = parse(fetchBody, body);
   const planner = new Planner(request);
   for (const one of request.targets) planner.target(one);
@@ -158,13 +161,13 @@ export function planTargets(body: unknown): PlannedFetch {
 }
 
 /** Parses a fetch request and returns only its items. */
-export function planFetch(body: unknown): PlannedItem[] {
-  return planTargets(body).items;
+export function planFetchItems(body: unknown): PlannedUploadItem[] {
+  return planFetchTargets(body).items;
 }
 
 class Planner {
-  readonly items: PlannedItem[] = [];
-  readonly collections: FetchCollection[] = [];
+  readonly items: PlannedUploadItem[] = [];
+  readonly collections: UploadCollectionSpec[] = [];
   library: LibraryDestination | undefined;
   private files = 0;
 
@@ -194,11 +197,11 @@ class Planner {
     this.walk(elements, one, place);
   }
 
-  private collection(one: z.output<typeof target>): PlannedPlace {
+  private collection(one: z.output<typeof target>): PlannedUploadTarget {
     if (!one.collection_type) {
       throw uploadErrors('bad-request', { reason: 'a target of type "hdca" needs its collection_type' });
     }
-    ranksOf(one.collection_type);
+    splitCollectionType(one.collection_type);
     const name = `collection${this.collections.length}`;
     const shown = one.name == null || one.name === '' ? 'unnamed collection' : String(one.name);
     const sheet = sheetOf(one, one.collection_type);
@@ -208,7 +211,12 @@ class Planner {
     return { collection: name, around: [], isNamed: true, ...(mayFail ? { mayFail } : {}) };
   }
 
-  private walk(elements: readonly unknown[], above: UploadOptions, place: PlannedPlace | undefined, depth = 0): void {
+  private walk(
+    elements: readonly unknown[],
+    above: UploadOptions,
+    place: PlannedUploadTarget | undefined,
+    depth = 0,
+  ): void {
     if (depth > DEPTH_MAX)
       throw uploadErrors('bad-request', { reason: `elements are nested deeper than ${DEPTH_MAX}` });
     for (const given of elements) {
@@ -224,13 +232,13 @@ class Planner {
     }
   }
 
-  private add(one: Element, above: UploadOptions, place: PlannedPlace | undefined): void {
-    if (this.items.length >= FETCH_ITEMS_MAX) {
-      throw uploadErrors('bad-request', { reason: `it names more than ${FETCH_ITEMS_MAX} files` });
+  private add(one: Element, above: UploadOptions, place: PlannedUploadTarget | undefined): void {
+    if (this.items.length >= UPLOAD_ITEMS_MAX) {
+      throw uploadErrors('bad-request', { reason: `it names more than ${UPLOAD_ITEMS_MAX} files` });
     }
     const composite = one.composite == null ? undefined : this.composite(one);
     if (!one.src) throw uploadErrors('bad-request', { reason: 'an element has neither a src nor elements' });
-    const source = composite?.source ?? sourceOf({ ...one, src: one.src }, () => this.files++);
+    const source = composite?.source ?? parseUploadSource({ ...one, src: one.src }, () => this.files++);
     const extra = composite?.extra ?? this.extra(one.extra_files);
     const archive = archiveOf(one);
     const hashes = hashesOf(one);
@@ -241,13 +249,15 @@ class Planner {
     const inHistory = place?.inLibrary ? undefined : place;
     const at = inHistory ?? (archive && { around: [], isNamed: false });
     // Inline data can stay deferred only if its URL is short enough to be stored.
-    const isInline = one.src === 'url' && one.url?.startsWith(BASE64) && !archive && extra.length === 0;
-    const deferredUri = isInline && option('deferred') ? lastingUri(one.url ?? '') : undefined;
+    const isInline = one.src === 'url' && one.url?.startsWith(BASE64_URL_SCHEME) && !archive && extra.length === 0;
+    const deferredUri = isInline && option('deferred') ? getStorableUri(one.url ?? '') : undefined;
     // A URL that ends in `/download` or in a number does not tell the file's name.
     const takesServerName =
-      one.name == null && source.kind === 'url' && !/\.(?!(php|cgi|fcgi|aspx?|jsp)$)/.test(nameOf(source));
+      one.name == null &&
+      source.kind === 'url' &&
+      !/\.(?!(php|cgi|fcgi|aspx?|jsp)$)/.test(getDefaultUploadName(source));
     this.items.push({
-      name: composite?.name ?? (one.name == null ? nameOf(source) : String(one.name)),
+      name: composite?.name ?? (one.name == null ? getDefaultUploadName(source) : String(one.name)),
       extension: one.ext || one.extension || 'auto',
       genomeBuild: one.dbkey || '?',
       toPosixLines: option('to_posix_lines'),
@@ -269,7 +279,7 @@ class Planner {
   }
 
   /** Plans a composite dataset, assigning its files the names that the datatype defines. */
-  private composite(one: Element): Pick<PlannedItem, 'name' | 'source'> & { extra: PlannedExtra } {
+  private composite(one: Element): Pick<PlannedUploadItem, 'name' | 'source'> & { extra: PlannedExtra } {
     const extension = one.ext || one.extension || 'auto';
     const files = compositeFiles(extension);
     if (files === undefined) {
@@ -279,7 +289,7 @@ class Planner {
     const given = (elements ?? items ?? []).map((part) => parse(compositePart, part));
     const { base_name: base } = parse(compositeMetadata, one.metadata);
     const names = given.map((part) => String(part.name ?? part.url ?? ''));
-    const assigned = assignFiles(files, names, base ?? 'RgeneticsData');
+    const assigned = matchCompositeFiles(files, names, base ?? 'RgeneticsData');
     if ('problem' in assigned) {
       throw uploadErrors('bad-request', {
         reason: `the dataset of type "${extension}" is not complete: ${assigned.problem}`,
@@ -287,10 +297,10 @@ class Planner {
     }
     const extra = given.map((part, index) => ({
       path: assigned.names[index] ?? '',
-      source: sourceOf(part, () => this.files++),
+      source: parseUploadSource(part, () => this.files++),
     }));
     const name = one.name == null || one.name === '' ? (base ?? 'Composite Dataset') : String(one.name);
-    return { name, source: { kind: 'text', text: compositePage(name, assigned.names) }, extra };
+    return { name, source: { kind: 'text', text: renderCompositeIndexPage(name, assigned.names) }, extra };
   }
 
   /** Plans a dataset's extra files, turning nested elements into folders. */
@@ -299,7 +309,7 @@ class Planner {
     const { elements, items, src, ...own } = parse(extraLevel, given);
     const archive = archiveOf(own);
     if (archive !== undefined && src) {
-      return [{ path: folder.join('/'), source: sourceOf({ ...own, src }, () => this.files++), archive }];
+      return [{ path: folder.join('/'), source: parseUploadSource({ ...own, src }, () => this.files++), archive }];
     }
     const extra = (elements ?? items ?? []).flatMap((one) => {
       const file = parse(extraFile, one);
@@ -308,7 +318,7 @@ class Planner {
         throw uploadErrors('bad-request', { reason: `the extra file "${file.name}" must be named by a relative path` });
       }
       if (!file.src) return this.extra(one, path);
-      return [{ path: path.join('/'), source: sourceOf({ ...file, src: file.src }, () => this.files++) }];
+      return [{ path: path.join('/'), source: parseUploadSource({ ...file, src: file.src }, () => this.files++) }];
     });
     if (extra.length > EXTRA_MAX) {
       throw uploadErrors('bad-request', { reason: `a dataset can have at most ${EXTRA_MAX} extra files` });
@@ -324,7 +334,7 @@ function sheetOf({ column_definitions: columns, rows, elements, items }: z.outpu
   const given = (elements ?? items)?.map((one) => parse(rowElement, one));
   const own = (given ?? []).flatMap(({ name, row }) => (row && name != null ? [[String(name), row] as const] : []));
   const names = given?.flatMap(({ name }) => (name == null ? [] : [String(name)]));
-  return checkedSheet(type, { columns, rows: { ...rows, ...Object.fromEntries(own) } }, names);
+  return validateSampleSheet(type, { columns, rows: { ...rows, ...Object.fromEntries(own) } }, names);
 }
 
 function requireName({ name }: Element): string {
@@ -339,9 +349,11 @@ function explicitOptions(one: UploadOptions): UploadOptions {
   return Object.fromEntries(given.map((name) => [name, one[name]]));
 }
 
-const ARCHIVES: Record<string, FetchArchive['kind'] | undefined> = { archive: 'archive', bagit_archive: 'bag' };
+const ARCHIVES: Record<string, UploadArchiveOptions['kind'] | undefined> = { archive: 'archive', bagit_archive: 'bag' };
 
-function archiveOf(one: Pick<Element, 'elements_from' | 'items_from' | 'fuzzy_root'>): FetchArchive | undefined {
+function archiveOf(
+  one: Pick<Element, 'elements_from' | 'items_from' | 'fuzzy_root'>,
+): UploadArchiveOptions | undefined {
   const from = one.elements_from ?? one.items_from;
   if (!from) return undefined;
   const kind = Object.hasOwn(ARCHIVES, from) ? ARCHIVES[from] : undefined;

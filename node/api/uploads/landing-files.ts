@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import { HASH_NAMES } from '../../../protocol/account/content.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { flag } from '../http/validation.js';
+import { booleanParam } from '../http/validation.js';
 
 const text = z.string().max(4096);
 /** Schema of a file given by URL. Older clients send `location` and `filetype` instead of `url` and `ext`. */
@@ -24,9 +24,9 @@ const file = z
     info: text.nullish(),
     tags: z.array(z.string().max(255)).max(200).nullish(),
     hashes: z.array(z.json()).max(10).nullish(),
-    deferred: flag.nullish(),
-    space_to_tab: flag.nullish(),
-    to_posix_lines: flag.nullish(),
+    deferred: booleanParam.nullish(),
+    space_to_tab: booleanParam.nullish(),
+    to_posix_lines: booleanParam.nullish(),
   })
   .refine((one) => one.url || one.location, { message: 'is missing', path: ['url'] });
 
@@ -47,23 +47,27 @@ const collection: z.ZodType<Collection> = z.looseObject({
   elements: z.array(z.lazy(() => z.union([file, collection]))).max(10_000),
 });
 
-export const remoteThing = z.union([file, collection]);
-export const remoteThings = z.array(remoteThing).min(1).max(10_000);
-export type RemoteThing = z.output<typeof remoteThing>;
+export const urlDataInputSchema = z.union([file, collection]);
+export const urlDataInputListSchema = z.array(urlDataInputSchema).min(1).max(10_000);
+export type UrlDataInput = z.output<typeof urlDataInputSchema>;
 
 /** Converts files and collections given by URL into targets for `/api/tools/fetch`. */
-export function targetsOf(inputs: readonly RemoteThing[]): JsonObject[] {
+export function toFetchTargets(inputs: readonly UrlDataInput[]): JsonObject[] {
   return inputs.map((input) => {
     if (input.class === 'File') return { destination: { type: 'hdas' }, elements: [element(input, input.name)] };
     const { collection_type, name, elements, column_definitions, rows } = input;
     return omitNullish({
-      ...{ destination: { type: 'hdca' }, collection_type, name, column_definitions, rows },
+      destination: { type: 'hdca' },
+      collection_type,
+      name,
+      column_definitions,
+      rows,
       elements: elements.map(inner),
     });
   });
 }
 
-function inner(one: RemoteThing): JsonObject {
+function inner(one: UrlDataInput): JsonObject {
   if (one.class === 'File') return element(one, one.identifier ?? one.name);
   return { name: one.identifier ?? one.name ?? '', elements: one.elements.map(inner) };
 }
@@ -71,22 +75,26 @@ function inner(one: RemoteThing): JsonObject {
 function element(one: z.output<typeof file>, name: string | null | undefined): JsonObject {
   const { dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines } = one;
   return omitNullish({
-    ...{
-      src: 'url',
-      url: one.url ?? one.location,
-      ext: one.ext ?? one.filetype ?? one.format,
-      name: name ?? one.basename,
-    },
+    src: 'url',
+    url: one.url ?? one.location,
+    ext: one.ext ?? one.filetype ?? one.format,
+    name: name ?? one.basename,
     ...Object.fromEntries(Object.values(HASH_NAMES).map((hash) => [hash, one[hash]])),
-    ...{ dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines },
+    dbkey,
+    info,
+    tags,
+    hashes,
+    deferred,
+    space_to_tab,
+    to_posix_lines,
   });
 }
 
 /** Sets both `url` and `location` on a URL input: scripts read the first, and Galaxy's client the second and `ext`. */
-export function withBothNames(value: JsonValue): JsonValue {
-  const { data } = remoteThing.safeParse(value);
+export function withUrlFieldAliases(value: JsonValue): JsonValue {
+  const { data } = urlDataInputSchema.safeParse(value);
   if (data === undefined) return value;
-  const both = (one: RemoteThing): JsonObject => {
+  const both = (one: UrlDataInput): JsonObject => {
     if (one.class === 'Collection') return { ...(one as unknown as JsonObject), elements: one.elements.map(both) };
     const { filetype, ...rest } = one;
     const url = one.url ?? one.location;

@@ -7,19 +7,19 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { LandingContent } from '../../../protocol/account/kinds/landing.js';
 import type { LandingKind } from '../../data/landings/landings.js';
-import { wrongInState } from '../../data/landings/tool-state.js';
-import { closedSignal } from '../datasets/display.js';
+import { findToolStateProblem } from '../../data/landings/tool-state.js';
+import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, flag, parse } from '../http/validation.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
 import { findTool } from '../tools/run-tool.js';
-import { importedFrom } from '../workflows/workflow-imports.js';
-import type { WorkflowUses } from '../workflows/workflows.js';
-import { planTargets } from './fetch-request.js';
-import { remoteThings, targetsOf, withBothNames } from './landing-files.js';
+import { findOrImportWorkflow } from '../workflows/workflow-imports.js';
+import type { WorkflowDepKeys } from '../workflows/workflows.js';
+import { planFetchTargets } from './fetch-request.js';
+import { toFetchTargets, urlDataInputListSchema, withUrlFieldAliases } from './landing-files.js';
 
-type Uses = WorkflowUses | 'uploads' | 'landings';
+type Uses = WorkflowDepKeys | 'uploads' | 'landings';
 
 const FETCH_TOOL = '__DATA_FETCH__';
 
@@ -28,7 +28,7 @@ const webAddress = z.url({ protocol: /^https?$/ }).max(4096);
 const fileAddress = z.url({ protocol: /^(https?|ftp)$/ }).max(4096);
 const common = {
   client_secret: z.string().max(1024).nullish(),
-  public: flag.nullish(),
+  public: booleanParam.nullish(),
   origin: webAddress.nullish(),
 };
 const toolBody = z.strictObject({
@@ -44,7 +44,7 @@ const workflowBody = z.strictObject({
   request_state: state,
 });
 const dataBody = z.strictObject({ ...common, request_state: z.strictObject({ targets: z.array(z.json()) }) });
-const filesBody = z.strictObject({ ...common, request_state: remoteThings });
+const filesBody = z.strictObject({ ...common, request_state: urlDataInputListSchema });
 const fetchState = z.looseObject({ request_json: z.looseObject({ targets: z.array(z.json()) }) });
 const claimBody = z.object({ client_secret: z.string().max(1024).nullish() });
 
@@ -64,7 +64,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
     return serializeLanding(uuid, content, false);
   };
   const createUpload = (request: FastifyRequest, targets: unknown[], options: z.output<z.ZodObject<typeof common>>) => {
-    planTargets({ targets });
+    planFetchTargets({ targets });
     const requestState = { request_version: '1', request_json: { targets }, file_count: '0' } as JsonObject;
     return create(request, { runs: 'tool', target: FETCH_TOOL, state: requestState, ...originOf(options) }, options);
   };
@@ -76,7 +76,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
       const requestState = (body.request_state ?? {}) as JsonObject;
       if (id === FETCH_TOOL) return createUpload(request, parse(fetchState, requestState).request_json.targets, body);
       const tool = findTool(deps, request, id, version);
-      const wrong = wrongInState(tool.inputs, requestState);
+      const wrong = findToolStateProblem(tool.inputs, requestState);
       if (wrong) throw apiErrors('bad-parameter', { ...wrong });
       const content = { runs: 'tool', target: id, ...(version ? { version } : {}), state: requestState } as const;
       return create(request, { ...content, ...originOf(body) }, body);
@@ -90,7 +90,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
         request.body,
       );
       const values = Object.entries((body.request_state ?? {}) as JsonObject);
-      const requestState = Object.fromEntries(values.map(([name, value]) => [name, withBothNames(value)]));
+      const requestState = Object.fromEntries(values.map(([name, value]) => [name, withUrlFieldAliases(value)]));
       return create(request, { runs: 'workflow', target, targetType, state: requestState, ...originOf(body) }, body);
     },
     async data_landings(request) {
@@ -99,7 +99,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
     },
     async file_landings(request) {
       const body = parse(filesBody, request.body);
-      return createUpload(request, targetsOf(body.request_state), body);
+      return createUpload(request, toFetchTargets(body.request_state), body);
     },
   };
   for (const [name, handler] of Object.entries(creators)) {
@@ -126,13 +126,17 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
     app.get(`/api/${name}/:uuid`, async (request, reply) => {
       const uuid = uuidIn(request);
       const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
-      return serializeLanding(uuid, await resolveWorkflow(deps, request, content, closedSignal(reply)), isClaimed);
+      return serializeLanding(
+        uuid,
+        await resolveWorkflow(deps, request, content, createDisconnectSignal(reply)),
+        isClaimed,
+      );
     });
     app.post(`/api/${name}/:uuid/claim`, async (request, reply) => {
       const caller = requireAccount(request);
       const uuid = uuidIn(request);
       const { client_secret: secret } = parse(claimBody, request.body);
-      const signal = closedSignal(reply);
+      const signal = createDisconnectSignal(reply);
       // The client sends a claim on every page load, so a reload must return the existing claim.
       if (caller.via === 'session') {
         const own = landings.own(caller.view, runs, uuid);
@@ -155,7 +159,11 @@ async function resolveWorkflow(
 ): Promise<LandingContent> {
   const { targetType, target } = content;
   if (targetType !== 'trs_url' && targetType !== 'url') return content;
-  return { ...content, targetType: 'workflow', target: await importedFrom(deps, request, targetType, target, signal) };
+  return {
+    ...content,
+    targetType: 'workflow',
+    target: await findOrImportWorkflow(deps, request, targetType, target, signal),
+  };
 }
 
 function serializeLanding(uuid: string, content: LandingContent, isClaimed: boolean) {

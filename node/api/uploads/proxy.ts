@@ -7,11 +7,11 @@ import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { tooLarge } from '../../remote/download.js';
-import { followRedirects, statusReason } from '../../remote/http.js';
-import { shownUrl } from '../../remote/reach.js';
-import { failureReason } from '../../remote/transfer.js';
-import { closedSignal } from '../datasets/display.js';
+import { formatRedactedUrl } from '../../remote/allowed-hosts.js';
+import { downloadTooLargeError } from '../../remote/download.js';
+import { describeHttpStatus, followRedirects } from '../../remote/http.js';
+import { describeDownloadFailure } from '../../remote/transfer.js';
+import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { parse } from '../http/validation.js';
@@ -38,7 +38,7 @@ const requestHeaders = z.object({
   'sec-fetch-site': z.literal('same-origin').optional(),
 });
 
-export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
+export const remoteUrlProxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
   const open = new Set<{ account: string }>();
 
   app.route({
@@ -48,13 +48,13 @@ export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }
       const { account } = requireAccount(request);
       const { url } = parse(query, request.query);
       const { range } = parse(requestHeaders, request.headers);
-      const urlError = (reason: string) => uploadErrors('by-url', { url: shownUrl(new URL(url)), reason });
+      const urlError = (reason: string) => uploadErrors('by-url', { url: formatRedactedUrl(new URL(url)), reason });
       if ([...open].filter((one) => one.account === account).length >= OPEN_PER_ACCOUNT_MAX) {
         throw urlError(`you have reached the limit of ${OPEN_PER_ACCOUNT_MAX} concurrent remote file requests`);
       }
       if (reply.raw.destroyed) throw urlError('the connection was closed');
       // The end of the reply, for whatever reason, closes the remote connection and cancels the deadline.
-      const { signal } = startDeadline(clock, REQUEST_MS, closedSignal(reply));
+      const { signal } = startDeadline(clock, REQUEST_MS, createDisconnectSignal(reply));
       const entry = { account };
       open.add(entry);
       signal.addEventListener('abort', () => open.delete(entry));
@@ -67,11 +67,11 @@ export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }
         ...(range ? { publicHeaders: { range } } : {}),
       };
       const { response } = await followRedirects({ clock }, { url }, sent).catch((error: unknown) => {
-        throw urlError(failureReason(error));
+        throw urlError(describeDownloadFailure(error));
       });
       if (response === undefined) throw urlError('it redirects to an FTP server');
       const { statusCode = 0, headers } = response;
-      if (!PASSED_STATUSES.includes(statusCode)) throw urlError(statusReason(response));
+      if (!PASSED_STATUSES.includes(statusCode)) throw urlError(describeHttpStatus(response));
       const bytesMax = options['uploads.sizeMaxBytes'];
       if (!isHead && Number(headers['content-length']) > bytesMax)
         throw urlError(`it is larger than ${bytesMax} bytes`);
@@ -87,7 +87,7 @@ async function* limited(body: AsyncIterable<Buffer>, bytesMax: number): AsyncGen
   let bytes = 0;
   for await (const chunk of body) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw tooLarge(bytesMax);
+    if (bytes > bytesMax) throw downloadTooLargeError(bytesMax);
     yield chunk;
   }
 }

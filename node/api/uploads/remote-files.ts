@@ -3,12 +3,17 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { type FileSource, type SourceEntry, sourcePlace, sourceUri } from '../../data/file-sources/file-sources.js';
-import { listSource } from '../../data/file-sources/sources.js';
+import {
+  type FileSource,
+  type FileSourceEntry,
+  formatFileSourceUri,
+  parseFileSourceUri,
+} from '../../data/file-sources/file-sources.js';
+import { listFileSource } from '../../data/file-sources/sources.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { flag, parse, texts, whole } from '../http/validation.js';
-import { fileSourcesOf } from './allowed-sources.js';
+import { booleanParam, integerParam, parse, stringListParam } from '../http/validation.js';
+import { getCallerFileSources } from './allowed-sources.js';
 
 type Plugin = components['schemas']['BrowsableFilesSourcePlugin'];
 type Entry = components['schemas']['RemoteFile'] | components['schemas']['RemoteDirectory'];
@@ -16,13 +21,13 @@ type Entry = components['schemas']['RemoteFile'] | components['schemas']['Remote
 /** Maximum number of entries in one response. */
 const ENTRIES_MAX = 50_000;
 
-const pluginsQuery = z.object({ include_kind: texts.optional(), exclude_kind: texts.optional() });
+const pluginsQuery = z.object({ include_kind: stringListParam.optional(), exclude_kind: stringListParam.optional() });
 const listQuery = z.object({
   target: z.string().max(10_000).default('ftpdir'),
   format: z.enum(['flat', 'jstree', 'uri']).optional(),
-  recursive: flag.optional(),
-  limit: whole({ min: 1, max: ENTRIES_MAX }).optional(),
-  offset: whole({ min: 0, max: ENTRIES_MAX }).optional(),
+  recursive: booleanParam.optional(),
+  limit: integerParam({ min: 1, max: ENTRIES_MAX }).optional(),
+  offset: integerParam({ min: 0, max: ENTRIES_MAX }).optional(),
   query: z.string().max(255).optional(),
 });
 
@@ -35,13 +40,13 @@ export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
   const { clock } = deps;
 
   app.get('/api/remote_files/plugins', async (request) => {
-    const sources = fileSourcesOf(deps, requireAccount(request));
+    const sources = getCallerFileSources(deps, requireAccount(request));
     const { include_kind: wanted, exclude_kind: unwanted = [] } = parse(pluginsQuery, request.query);
     return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources.map(pluginOf) : [];
   });
 
   app.get('/api/remote_files', async (request, reply) => {
-    const sources = fileSourcesOf(deps, requireAccount(request));
+    const sources = getCallerFileSources(deps, requireAccount(request));
     const query = parse(listQuery, request.query);
     if (!query.target.includes('://')) {
       throw uploadErrors('not-offered', {
@@ -53,8 +58,8 @@ export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
       throw uploadErrors('not-offered', { what: 'The format "jstree"', mend: 'Use the format "uri" or "flat".' });
     }
     const { recursive = false, limit = ENTRIES_MAX, offset = 0 } = query;
-    const place = sourcePlace(sources, query.target);
-    const { entries, total } = await listSource({ clock }, place, { recursive, limit, offset, query: query.query });
+    const place = parseFileSourceUri(sources, query.target);
+    const { entries, total } = await listFileSource({ clock }, place, { recursive, limit, offset, query: query.query });
     reply.header('total_matches', total);
     const shown = query.format === 'flat' ? entries.filter(({ isFolder }) => !isFolder) : entries;
     return shown.map((entry) => entryOf(place.source, entry));
@@ -65,7 +70,7 @@ function pluginOf(source: FileSource): Plugin {
   return {
     id: source.id,
     type: 'folder' in source ? 'posix' : 's3fs',
-    uri_root: sourceUri(source),
+    uri_root: formatFileSourceUri(source),
     label: source.label,
     doc: source.doc,
     writable: false,
@@ -77,8 +82,8 @@ function pluginOf(source: FileSource): Plugin {
   };
 }
 
-function entryOf(source: FileSource, { path, isFolder, size, changedAt }: SourceEntry): Entry {
-  const common = { name: path.slice(path.lastIndexOf('/') + 1), uri: sourceUri(source, path), path };
+function entryOf(source: FileSource, { path, isFolder, size, changedAt }: FileSourceEntry): Entry {
+  const common = { name: path.slice(path.lastIndexOf('/') + 1), uri: formatFileSourceUri(source, path), path };
   return isFolder ? { class: 'Directory', ...common } : { class: 'File', size, ctime: clockTime(changedAt), ...common };
 }
 

@@ -7,18 +7,18 @@ import { relative, resolve, sep } from 'node:path';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import {
   type FileSource,
+  type FileSourceLocation,
   type FolderSource,
-  isSourceUri,
-  type SourcePlace,
-  sourcePlace,
-  sourceUri,
+  formatFileSourceUri,
+  isFileSourceUri,
+  parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
-import { listSource } from '../../data/file-sources/sources.js';
-import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
-import { isNobody } from '../http/auth.js';
+import { listFileSource } from '../../data/file-sources/sources.js';
+import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
+import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { fileSourcesOf, type SourceDeps } from './allowed-sources.js';
+import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
 
 export interface ServerFile {
   uri: string;
@@ -27,26 +27,26 @@ export interface ServerFile {
   folders: string[];
 }
 
-export function fileAt({ source, path }: SourcePlace): ServerFile {
-  return { uri: sourceUri(source, path), name: path.split('/').at(-1) ?? '', folders: [] };
+export function toServerFile({ source, path }: FileSourceLocation): ServerFile {
+  return { uri: formatFileSourceUri(source, path), name: path.split('/').at(-1) ?? '', folders: [] };
 }
 
 /**
  * Lists the files in a folder of a file source.
  * @throws `uploads/bad-request`, file source errors
  */
-export async function filesIn(
+export async function listFileSourceFolder(
   deps: Pick<ApiDeps, 'clock'>,
-  place: SourcePlace,
+  place: FileSourceLocation,
   recursive: boolean,
 ): Promise<ServerFile[]> {
-  const { entries, total } = await listSource(deps, place, { recursive, offset: 0, limit: 2 * FETCH_ITEMS_MAX });
+  const { entries, total } = await listFileSource(deps, place, { recursive, offset: 0, limit: 2 * UPLOAD_ITEMS_MAX });
   const files = entries.filter(({ isFolder }) => !isFolder);
-  if (total > entries.length || files.length > FETCH_ITEMS_MAX) throw tooManyFiles();
+  if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
   const depth = place.path === '' ? 0 : place.path.split('/').length;
   return files.map(({ path }) => {
     const names = path.split('/').slice(depth);
-    return { uri: sourceUri(place.source, path), name: names.at(-1) ?? '', folders: names.slice(0, -1) };
+    return { uri: formatFileSourceUri(place.source, path), name: names.at(-1) ?? '', folders: names.slice(0, -1) };
   });
 }
 
@@ -54,11 +54,14 @@ export async function filesIn(
  * Finds the file source that contains a local path.
  * @throws `uploads/not-offered`
  */
-export function placeOfPath(sources: readonly FolderSource[], path: string): SourcePlace<FolderSource> {
+export function findFileSourceForPath(
+  sources: readonly FolderSource[],
+  path: string,
+): FileSourceLocation<FolderSource> {
   for (const source of sources) {
     const inner = relative(resolve(source.folder), resolve('/', path));
     if (inner === '..' || inner.startsWith(`..${sep}`)) continue;
-    return sourcePlace(sources, sourceUri(source, inner));
+    return parseFileSourceUri(sources, formatFileSourceUri(source, inner));
   }
   throw uploadErrors('not-offered', {
     what: `Importing "${path.slice(0, 200)}" from the server`,
@@ -66,8 +69,8 @@ export function placeOfPath(sources: readonly FolderSource[], path: string): Sou
   });
 }
 
-export function tooManyFiles() {
-  return uploadErrors('bad-request', { reason: `it names more than ${FETCH_ITEMS_MAX} files` });
+export function tooManyFilesError() {
+  return uploadErrors('bad-request', { reason: `it names more than ${UPLOAD_ITEMS_MAX} files` });
 }
 
 type Requester = Pick<Caller, 'admin' | 'via'> & Partial<Pick<Caller, 'account'>>;
@@ -81,8 +84,8 @@ const DEPTH_MAX = 24;
  * their files. Other fields are left unchanged and unvalidated.
  * @throws `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
-export function withServerFiles(
-  deps: Pick<ApiDeps, 'clock'> & SourceDeps,
+export function expandServerFileTargets(
+  deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
   caller: Requester,
   targets: unknown,
 ): Promise<unknown> {
@@ -94,10 +97,10 @@ class Expansion {
   private files = 0;
 
   constructor(
-    private readonly deps: Pick<ApiDeps, 'clock'> & SourceDeps,
+    private readonly deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
     private readonly caller: Requester,
   ) {
-    this.sources = fileSourcesOf(deps, caller);
+    this.sources = getCallerFileSources(deps, caller);
   }
 
   async expand(given: unknown, depth: number): Promise<unknown> {
@@ -115,7 +118,7 @@ class Expansion {
   private async resolved(fields: Fields): Promise<Fields> {
     const uri = this.uriOf(fields);
     if (uri === undefined) return fields;
-    if (isNobody(this.caller)) throw apiErrors('sign-in-needed');
+    if (isAnonymousCaller(this.caller)) throw apiErrors('sign-in-needed');
     const { src: _, path: __, server_dir: ___, elements_from: from, items_from: also, ...rest } = fields;
     if ((from ?? also) !== 'directory') {
       return {
@@ -127,9 +130,9 @@ class Expansion {
       };
     }
     const { url: ____, ...others } = rest;
-    const found = await filesIn(this.deps, sourcePlace(this.sources, uri), true);
+    const found = await listFileSourceFolder(this.deps, parseFileSourceUri(this.sources, uri), true);
     this.files += found.length;
-    if (this.files > FETCH_ITEMS_MAX) throw tooManyFiles();
+    if (this.files > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
     if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
     const { link_data_only: link } = others;
     return { ...others, elements: nested(found, link === undefined ? {} : { link_data_only: link }) };
@@ -137,13 +140,13 @@ class Expansion {
 
   /** Returns the file source URI that a target refers to, or undefined if it refers to none. */
   private uriOf({ src, path, server_dir: folder, url }: Fields): string | undefined {
-    if (src === 'url') return typeof url === 'string' && isSourceUri(url.trim()) ? url.trim() : undefined;
+    if (src === 'url') return typeof url === 'string' && isFileSourceUri(url.trim()) ? url.trim() : undefined;
     if (src === 'server_dir' && typeof folder === 'string') return `gxfiles://${folder.replace(/^\/+/, '')}`;
     if (src !== 'path' || typeof path !== 'string') return undefined;
     if (!this.caller.admin) throw apiErrors('admin-needed');
     const folders = this.sources.filter((source): source is FolderSource => 'folder' in source);
-    const place = placeOfPath(folders, path);
-    return sourceUri(place.source, place.path);
+    const place = findFileSourceForPath(folders, path);
+    return formatFileSourceUri(place.source, place.path);
   }
 }
 

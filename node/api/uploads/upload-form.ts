@@ -1,9 +1,9 @@
 /** The flat inputs of upload1, Galaxy's older form of an upload, as a list of items. Pure. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import type { PlannedItem } from '../../jobs/upload/planned-item.js';
-import { flag, parse } from '../http/validation.js';
-import { PASTED, urlSource, urlsIn } from './upload-source.js';
+import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
+import { booleanParam, parse } from '../http/validation.js';
+import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
 
@@ -15,11 +15,11 @@ const legacyInputs = z.looseObject({
 /**
  * Converts upload1 fields such as `files_0|url_paste` into items. `has` tells whether the form has a file at an index.
  */
-export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedItem[] {
+export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedUploadItem[] {
   const fields = parse(legacyInputs, inputs);
   const text = (key: string) => (typeof fields[key] === 'string' ? (fields[key] as string) : undefined);
   const isSet = (key: string) => fields[key] !== undefined && fields[key] !== null;
-  const items: PlannedItem[] = [];
+  const items: PlannedUploadItem[] = [];
   for (let index = 0; index < ITEMS_MAX; index += 1) {
     const key = (name: string) => `files_${index}|${name}`;
     const pasted = text(key('url_paste'));
@@ -33,9 +33,9 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
       if (Object.keys(fields).some((name) => name.startsWith(`files_${index + 1}|`))) continue;
       break;
     }
-    const chosen = (name: string) => isSet(key(name)) && parse(flag, fields[key(name)]);
+    const chosen = (name: string) => isSet(key(name)) && parse(booleanParam, fields[key(name)]);
     const named = text(key('NAME')) ?? '';
-    const urls = has(index) ? undefined : urlsIn(pasted ?? '');
+    const urls = has(index) ? undefined : parsePastedUrls(pasted ?? '');
     const common = {
       extension: text(key('file_type')) || fields.file_type || 'auto',
       genomeBuild: text(key('dbkey')) || fields.dbkey || '?',
@@ -49,10 +49,14 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
     };
     if (has(index)) items.push({ ...common, name: named, source: { kind: 'upload', index } });
     else if (urls === undefined) {
-      items.push({ ...common, name: named || PASTED, source: { kind: 'text', text: pasted ?? '' } });
+      items.push({ ...common, name: named || PASTED_DATASET_NAME, source: { kind: 'text', text: pasted ?? '' } });
     } else
       for (const url of urls)
-        items.push({ ...common, name: named || withoutPassword(url).slice(0, 1024), source: urlSource(url) });
+        items.push({
+          ...common,
+          name: named || withoutPassword(url).slice(0, 1024),
+          source: parseUrlUploadSource(url),
+        });
   }
   if (items.length === 0) throw uploadErrors('bad-request', { reason: 'it contains neither a file nor pasted text' });
   return items;

@@ -1,14 +1,14 @@
 /** Parses the source of an upload's content. Uploaded files are referenced by index, which the route resolves. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { BASE64 } from '../../data/datasets/origin-uri.js';
-import { isSourceUri } from '../../data/file-sources/file-sources.js';
+import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { isFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { shortenUrl } from '../../jobs/upload/plan.js';
-import type { PlannedSource } from '../../jobs/upload/planned-item.js';
-import { fileUrl } from '../../remote/reach.js';
-import { contactedUrl } from '../../remote/zip-member.js';
+import type { PlannedUploadSource } from '../../jobs/upload/planned-item.js';
+import { parseDownloadUrl } from '../../remote/allowed-hosts.js';
+import { resolveDownloadUrl } from '../../remote/zip-member.js';
 
-export const PASTED = 'Pasted Entry';
+export const PASTED_DATASET_NAME = 'Pasted Entry';
 
 /** Matches a line that Galaxy treats as a URL. */
 const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
@@ -16,7 +16,7 @@ const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
 const OWN_HEADERS =
   /^(?:host|connection|content-length|transfer-encoding|range|if-range|accept-encoding|upgrade|te|expect)$/i;
 
-export const sourceFields = {
+export const uploadSourceFields = {
   src: z.string().max(50),
   // Galaxy writes a number or a boolean as Python prints it.
   paste_content: z
@@ -44,20 +44,20 @@ export const sourceFields = {
     .nullish(),
 };
 
-const sourceSchema = z.object(sourceFields);
+const sourceSchema = z.object(uploadSourceFields);
 
 /**
  * Converts a fetch element's `src` fields into a source. `nextFile` returns the index of the next uploaded file.
  * @throws `uploads/by-url`, `uploads/not-offered`
  */
-export function sourceOf(one: z.output<typeof sourceSchema>, nextFile: () => number): PlannedSource {
+export function parseUploadSource(one: z.output<typeof sourceSchema>, nextFile: () => number): PlannedUploadSource {
   switch (one.src) {
     case 'files':
       return { kind: 'upload', index: nextFile() };
     case 'pasted':
       return { kind: 'text', text: one.paste_content ?? '' };
     case 'url':
-      return urlSource(one.url ?? '', one.headers ?? {});
+      return parseUrlUploadSource(one.url ?? '', one.headers ?? {});
     default:
       throw uploadErrors('not-offered', {
         what: `Uploading from the source "${one.src.slice(0, 50)}"`,
@@ -70,13 +70,13 @@ export function sourceOf(one: z.output<typeof sourceSchema>, nextFile: () => num
  * Validates a URL and converts it into an upload source. A `base64://` URL is decoded inline.
  * @throws `uploads/by-url`
  */
-export function urlSource(text: string, headers: Record<string, string> = {}): PlannedSource {
+export function parseUrlUploadSource(text: string, headers: Record<string, string> = {}): PlannedUploadSource {
   const trimmed = text.trim();
-  if (trimmed.toLowerCase().startsWith(BASE64)) {
-    return { kind: 'text', text: Buffer.from(trimmed.slice(BASE64.length), 'base64') };
+  if (trimmed.toLowerCase().startsWith(BASE64_URL_SCHEME)) {
+    return { kind: 'text', text: Buffer.from(trimmed.slice(BASE64_URL_SCHEME.length), 'base64') };
   }
-  if (isSourceUri(trimmed)) return { kind: 'url', url: trimmed };
-  if (trimmed.length > 10_000 || contactedUrl(trimmed) === undefined) {
+  if (isFileSourceUri(trimmed)) return { kind: 'url', url: trimmed };
+  if (trimmed.length > 10_000 || resolveDownloadUrl(trimmed) === undefined) {
     throw uploadErrors('by-url', {
       url: shortenUrl(text),
       reason: 'it does not begin with http://, https://, ftp://, gxfiles:// or base64://',
@@ -85,16 +85,16 @@ export function urlSource(text: string, headers: Record<string, string> = {}): P
   const own = Object.entries(headers).filter(([name]) => !OWN_HEADERS.test(name));
   return {
     kind: 'url',
-    url: fileUrl(trimmed)?.href ?? trimmed,
+    url: parseDownloadUrl(trimmed)?.href ?? trimmed,
     ...(own.length > 0 ? { headers: Object.fromEntries(own) } : {}),
   };
 }
 
 /** Returns the default dataset name for a source, which for a URL is its last path segment. */
-export function nameOf(source: PlannedSource): string {
-  if (source.kind === 'text') return PASTED;
-  if (source.kind === 'url' && isSourceUri(source.url)) return source.url.split('/').filter(Boolean).at(-1) ?? '';
-  const url = source.kind === 'url' ? contactedUrl(source.url) : undefined;
+export function getDefaultUploadName(source: PlannedUploadSource): string {
+  if (source.kind === 'text') return PASTED_DATASET_NAME;
+  if (source.kind === 'url' && isFileSourceUri(source.url)) return source.url.split('/').filter(Boolean).at(-1) ?? '';
+  const url = source.kind === 'url' ? resolveDownloadUrl(source.url) : undefined;
   if (url === undefined) return '';
   // Zenodo and other InvenioRDM repositories serve a file at `…/files/NAME/content`.
   const path = url.pathname.replace(/(\/files\/[^/]+)\/content$/, '$1');
@@ -107,7 +107,7 @@ export function nameOf(source: PlannedSource): string {
 }
 
 /** Returns the URLs in pasted text if its first line is a URL, as Galaxy's form does, or else undefined. */
-export function urlsIn(text: string): string[] | undefined {
+export function parsePastedUrls(text: string): string[] | undefined {
   const first = text.trimStart().split('\n', 1)[0] ?? '';
   if (!URL_LINE.test(first)) return undefined;
   return text.split(/\r\n|\n|\r/).flatMap((line) => (URL_LINE.test(line) ? [line.trim()] : []));

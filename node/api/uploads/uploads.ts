@@ -3,27 +3,27 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { UPLOAD_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
-import type { FetchItem, FetchSubmission, UploadSource } from '../../jobs/job.js';
-import { checkShape, resolveUpload } from '../../jobs/upload/plan.js';
-import type { PlannedItem } from '../../jobs/upload/planned-item.js';
+import type { UploadJobItem, UploadJobSubmission, UploadSource } from '../../jobs/job.js';
+import { checkUploadCollectionShape, resolveUpload } from '../../jobs/upload/plan.js';
+import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
-import { directUrlFor } from '../entrance/direct-transfers.js';
-import { isNobody, requireHistory } from '../http/auth.js';
+import { getDirectTransferUrl } from '../entrance/direct-transfers.js';
+import { isAnonymousCaller, requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { jsonField, readForm, releaseAll } from '../http/form-body.js';
+import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import type { ApiContext } from '../http/route-file.js';
 import { entityId, parse } from '../http/validation.js';
-import { intoLibrary } from '../libraries/library-uploads.js';
+import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { collectionDetailed } from '../serializers/collection.js';
-import { datasetDetailed, namedOutput } from '../serializers/dataset.js';
+import { datasetDetailed, withOutputName } from '../serializers/dataset.js';
 import { jobSummary } from '../serializers/job.js';
-import { fileSourcesOf, type SourceDeps } from './allowed-sources.js';
-import { planTargets, uploadReference } from './fetch-request.js';
-import { withServerFiles } from './server-files.js';
-import { inGalaxysShape } from './tus-answers.js';
+import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
+import { planFetchTargets, uploadReferenceSchema } from './fetch-request.js';
+import { expandServerFileTargets } from './server-files.js';
+import { rewriteTusResponse } from './tus-responses.js';
 
-export type UploadUses =
+export type UploadDepKeys =
   | 'options'
   | 'clock'
   | 'identity'
@@ -36,7 +36,7 @@ export type UploadUses =
 
 const destination = z.object({ history_id: entityId.optional() });
 
-export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app, deps) => {
+export const uploadRoutes: Routes<UploadDepKeys | 'accounts' | 'libraries'> = (app, deps) => {
   const { uploads, histories } = deps;
 
   void app.register(async (scope) => {
@@ -44,7 +44,7 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
     const tus = async (request: FastifyRequest, reply: FastifyReply) => {
-      const { account } = requireHistory(request);
+      const { account } = requireAnyAccount(request);
       // Check for an account move before TUS takes over, so that the client gets the standard "moved" response.
       await uploads.whenSettled(account);
       if (request.method === 'POST') await deps.accounts.usage.requireRoom(account, lengthOf(request));
@@ -53,9 +53,9 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
       for (const [name, value] of Object.entries(reply.getHeaders())) {
         if (value !== undefined) reply.raw.setHeader(name, value);
       }
-      inGalaxysShape(
+      rewriteTusResponse(
         reply.raw,
-        directUrlFor(request, deps, request.headers['upload-defer-length'] ? undefined : lengthOf(request)),
+        getDirectTransferUrl(request, deps, request.headers['upload-defer-length'] ? undefined : lengthOf(request)),
       );
       await uploads.handle(account, request.raw, reply.raw);
     };
@@ -72,17 +72,17 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
   });
 
   app.post('/api/tools/fetch', async (request) => {
-    const caller = requireHistory(request);
+    const caller = requireAnyAccount(request);
     const { fields, files } = await readForm(request, uploads, fetchFileKey);
     try {
       const history = await histories.target(caller.view, parse(destination, fields).history_id);
-      const targets = await withServerFiles(deps, caller, jsonField(fields.targets, 'targets'));
-      const { items: planned, collections, library } = planTargets({ ...fields, targets });
-      const items = await resolveItems(deps, caller, planned, fields, files);
-      for (const { name, collectionType } of collections) checkShape(name, collectionType, items);
+      const targets = await expandServerFileTargets(deps, caller, parseJsonField(fields.targets, 'targets'));
+      const { items: planned, collections, library } = planFetchTargets({ ...fields, targets });
+      const items = await resolveUploadItems(deps, caller, planned, fields, files);
+      for (const { name, collectionType } of collections) checkUploadCollectionShape(name, collectionType, items);
       if (library !== undefined) {
         const folders = planned.map((one) => one.folders ?? []);
-        const { owner, submission } = await intoLibrary(deps, caller, library, items, folders);
+        const { owner, submission } = await prepareLibraryFetch(deps, caller, library, items, folders);
         const response = await submitUpload(
           deps,
           { ...caller, account: owner.account, view: owner },
@@ -97,7 +97,7 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
       // Galaxy lists a fetched collection under both keys.
       return { ...response, outputs: [...response.outputs, ...response.output_collections] };
     } catch (error) {
-      await releaseAll(files.values());
+      await releaseUploadedFiles(files.values());
       throw error;
     }
   });
@@ -118,20 +118,20 @@ function lengthOf(request: FastifyRequest): number {
  * Calls `resolveUpload` with the files of a form. Resumable uploads that the form refers to are added to `files`, so that
  * the route releases them if the request is rejected.
  */
-export async function resolveItems(
-  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'identity'> & SourceDeps,
-  caller: Pick<ReturnType<typeof requireHistory>, 'account' | 'via'>,
-  planned: readonly PlannedItem[],
+export async function resolveUploadItems(
+  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'identity'> & FileSourceAccessDeps,
+  caller: Pick<ReturnType<typeof requireAnyAccount>, 'account' | 'via'>,
+  planned: readonly PlannedUploadItem[],
   fields: Record<string, unknown>,
   files: Map<string, UploadedFile>,
-): Promise<FetchItem[]> {
+): Promise<UploadJobItem[]> {
   const options = {
     'uploads.privateHosts': deps.options['uploads.privateHosts'],
-    'uploads.fileSources': fileSourcesOf(deps, caller),
+    'uploads.fileSources': getCallerFileSources(deps, caller),
   };
   return resolveUpload({ datatypes: deps.datatypes, identity: deps.identity, options }, planned, {
     requireFileSourceAccess() {
-      if (isNobody(caller)) throw apiErrors('sign-in-needed');
+      if (isAnonymousCaller(caller)) throw apiErrors('sign-in-needed');
     },
     async claimFile(index) {
       const field = `files_${index}|file_data`;
@@ -143,7 +143,7 @@ export async function resolveItems(
             reason: 'is missing: send a file, or the session_id of an upload',
           });
         }
-        const { session_id: session, name } = parse(uploadReference, jsonField(fields[field], field));
+        const { session_id: session, name } = parse(uploadReferenceSchema, parseJsonField(fields[field], field));
         file = await deps.uploads.claim(caller.account, session, name ?? undefined);
         files.set(field, file);
       }
@@ -156,7 +156,7 @@ type UploadDeps = Pick<ApiDeps, 'jobs' | 'datasets' | 'collections' | 'datatypes
   Partial<Pick<ApiContext, 'server'>>;
 
 /** The size of an upload, or infinity if the node has yet to fetch a part of it. */
-function sizeOfUpload({ items }: FetchSubmission, files: ReadonlyMap<string, UploadedFile>): number {
+function sizeOfUpload({ items }: UploadJobSubmission, files: ReadonlyMap<string, UploadedFile>): number {
   const sizes = new Map([...files.values()].map(({ path, size }) => [path, size]));
   const sizeOf = (source: UploadSource) => {
     if (source.kind === 'text') return Buffer.byteLength(source.text);
@@ -167,8 +167,8 @@ function sizeOfUpload({ items }: FetchSubmission, files: ReadonlyMap<string, Upl
 
 export async function submitUpload(
   { jobs, datasets, collections, datatypes, server }: UploadDeps,
-  { account, view, request }: ReturnType<typeof requireHistory>,
-  submission: FetchSubmission,
+  { account, view, request }: ReturnType<typeof requireAnyAccount>,
+  submission: UploadJobSubmission,
   files: Map<string, UploadedFile>,
 ) {
   const bytes = sizeOfUpload(submission, files);
@@ -181,11 +181,11 @@ export async function submitUpload(
   const record = view.get('job', job);
   return {
     outputs: Object.entries(outputs).map(([name, id]) =>
-      namedOutput(datasetDetailed(datasets.get(view, id), datatypes, account), name),
+      withOutputName(datasetDetailed(datasets.get(view, id), datatypes, account), name),
     ),
     output_collections: Object.entries(created).map(([name, id]) => {
       const facts = collections.get(view, id);
-      return namedOutput(collectionDetailed(facts, collections.elements(view, facts)), name);
+      return withOutputName(collectionDetailed(facts, collections.elements(view, facts)), name);
     }),
     jobs: record === undefined ? [] : [jobSummary({ view, record, local: jobs.local(job) })],
     implicit_collections: [],

@@ -3,42 +3,42 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
+import { columnDefinitionsSchema } from '../../data/collections/sample-sheet-columns.js';
 import {
+  buildUploadWorkbookTemplate,
   FETCH_COLLECTION_TYPES,
-  FETCH_TYPES,
-  fetchTemplate,
-  parsedFetchWorkbook,
+  parseUploadWorkbook,
+  WORKBOOK_UPLOAD_TYPES,
 } from '../../data/workbooks/fetch-workbook.js';
 import {
-  elementsTemplate,
-  parsedElements,
-  parsedSampleSheet,
-  SHEET_TYPES,
-  sampleSheetTemplate,
+  buildCollectionSheetTemplate,
+  buildSampleSheetTemplate,
+  parseCollectionSheet,
+  parseSampleSheetWorkbook,
+  SAMPLE_SHEET_TYPES,
 } from '../../data/workbooks/sample-sheet-workbook.js';
-import { ROWS_MAX, readSpreadsheet, XLSX_TYPE } from '../../data/workbooks/spreadsheet.js';
-import { type Template, writeTemplate } from '../../data/workbooks/template.js';
-import { readableCollection } from '../datasets/collections.js';
-import { attachment } from '../datasets/display.js';
-import { requireSomebody } from '../http/auth.js';
+import { readSpreadsheet, WORKBOOK_ROWS_MAX, XLSX_TYPE } from '../../data/workbooks/spreadsheet.js';
+import { type WorkbookTemplate, writeWorkbookTemplate } from '../../data/workbooks/template.js';
+import { getReadableCollection } from '../datasets/collections.js';
+import { formatContentDisposition } from '../datasets/display.js';
+import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { shareOf } from '../http/request-share.js';
+import { getCallerFairShare } from '../http/request-share.js';
 import { parse } from '../http/validation.js';
 
 type ParsedForCollection = components['schemas']['ParsedWorkbookForCollection'];
 
 const content = z.string().max(10 * 1024 * 1024);
-const column_definitions = columnDefinitions;
+const column_definitions = columnDefinitionsSchema;
 const cell = z.union([z.string().max(32_767), z.number(), z.boolean()]).nullable();
 const prefix_values = z
   .array(z.array(cell).max(8))
-  .max(ROWS_MAX - 1)
+  .max(WORKBOOK_ROWS_MAX - 1)
   .nullish();
 
 const fileName = z.object({ filename: z.string().max(255).nullish() });
 const fetchQuery = fileName.extend({
-  type: z.enum(FETCH_TYPES).default('datasets'),
+  type: z.enum(WORKBOOK_UPLOAD_TYPES).default('datasets'),
   collection_type: z.enum(FETCH_COLLECTION_TYPES).default('list'),
 });
 const fetchBody = z.object({
@@ -51,7 +51,7 @@ const fetchBody = z.object({
     })
     .nullish(),
 });
-const collection_type = z.enum(SHEET_TYPES);
+const collection_type = z.enum(SAMPLE_SHEET_TYPES);
 const sheetBody = z.object({
   title: z.string().max(255).default('Sample Sheet for Galaxy'),
   collection_type,
@@ -71,44 +71,44 @@ const elementsContent = z.object({ column_definitions, content });
 export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) => {
   app.get('/api/tools/fetch/workbook', async (request, reply) => {
     const { type, collection_type: collectionType, filename } = parse(fetchQuery, request.query);
-    return download(reply, fetchTemplate(type, collectionType), filename || 'galaxy_import.xlsx');
+    return download(reply, buildUploadWorkbookTemplate(type, collectionType), filename || 'galaxy_import.xlsx');
   });
 
   app.post('/api/tools/fetch/workbook/parse', async (request) => {
-    requireSomebody(request);
+    requireAccountOrMasterKey(request);
     const body = parse(fetchBody, request.body);
-    return parsedFetchWorkbook(await readSheet(request, body.content), body.fill_identifiers ?? undefined);
+    return parseUploadWorkbook(await readSheet(request, body.content), body.fill_identifiers ?? undefined);
   });
 
   app.post('/api/sample_sheet_workbook', async (request, reply) => {
-    requireSomebody(request);
+    requireAccountOrMasterKey(request);
     const { filename } = parse(fileName, request.query);
     const { title, collection_type: type, column_definitions: columns, ...body } = parse(sheetBody, request.body);
-    return download(reply, sampleSheetTemplate(title, type, columns, body.prefix_values ?? []), filename);
+    return download(reply, buildSampleSheetTemplate(title, type, columns, body.prefix_values ?? []), filename);
   });
 
   app.post('/api/sample_sheet_workbook/parse', async (request) => {
-    requireSomebody(request);
+    requireAccountOrMasterKey(request);
     const { collection_type: type, column_definitions: columns, ...body } = parse(sheetContent, request.body);
     const isNamed = body.prefix_columns_type === 'ModelObjects';
-    return parsedSampleSheet(await readSheet(request, body.content), type, columns, isNamed);
+    return parseSampleSheetWorkbook(await readSheet(request, body.content), type, columns, isNamed);
   });
 
   app.post('/api/dataset_collections/:id/sample_sheet_workbook', async (request, reply) => {
     const { filename } = parse(fileName, request.query);
-    const { record } = (await readableCollection(deps, request)).facts;
+    const { record } = (await getReadableCollection(deps, request)).facts;
     const { column_definitions: columns } = parse(elementsBody, request.body);
     const identifiers = record.elements.map(({ identifier }) => identifier);
-    return download(reply, elementsTemplate(record.name, identifiers, columns), filename);
+    return download(reply, buildCollectionSheetTemplate(record.name, identifiers, columns), filename);
   });
 
   app.post(
     '/api/dataset_collections/:id/sample_sheet_workbook/parse',
     async (request): Promise<ParsedForCollection> => {
-      const { record } = (await readableCollection(deps, request)).facts;
+      const { record } = (await getReadableCollection(deps, request)).facts;
       const { column_definitions: columns, content: file } = parse(elementsContent, request.body);
       const places = new Map(record.elements.map((element, index) => [element.identifier, { ...element, index }]));
-      const { identifiers, ...parsed } = parsedElements(
+      const { identifiers, ...parsed } = parseCollectionSheet(
         await readSheet(request, file),
         new Set(places.keys()),
         columns,
@@ -135,7 +135,7 @@ export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) =
 };
 
 async function readSheet(request: FastifyRequest, content: string) {
-  const share = shareOf(request);
+  const share = getCallerFairShare(request);
   await share.reserve('document');
   await share.turn();
   const sheet = await readSpreadsheet(content);
@@ -143,14 +143,18 @@ async function readSheet(request: FastifyRequest, content: string) {
   return sheet;
 }
 
-async function download(reply: FastifyReply, template: Template, name: string | null | undefined): Promise<unknown> {
-  const share = shareOf(reply.request);
+async function download(
+  reply: FastifyReply,
+  template: WorkbookTemplate,
+  name: string | null | undefined,
+): Promise<unknown> {
+  const share = getCallerFairShare(reply.request);
   await share.reserve('document');
   await share.turn();
-  const bytes = await writeTemplate(template);
+  const bytes = await writeWorkbookTemplate(template);
   const file = name || 'sample_sheet_workbook.xlsx';
   return reply
     .type(XLSX_TYPE)
-    .header('content-disposition', attachment(file.endsWith('.xlsx') ? file : `${file}.xlsx`))
+    .header('content-disposition', formatContentDisposition(file.endsWith('.xlsx') ? file : `${file}.xlsx`))
     .send(bytes);
 }

@@ -1,13 +1,13 @@
 /** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
 import { z } from 'zod';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { actOnUser } from '../../accounts/administration/user-actions.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { runUserAction } from '../../accounts/administration/user-actions.js';
 import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { apiErrors, existing } from '../http/errors.js';
-import { entityId, flag, parse } from '../http/validation.js';
-import { niceSize } from '../serializers/time.js';
+import { apiErrors, requireFound } from '../http/errors.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
+import { formatGalaxySize } from '../serializers/time.js';
 import { changeQuota, createQuota } from './quotas.js';
 
 type Accounts = ApiDeps['accounts'];
@@ -33,7 +33,7 @@ const chosen = z
   .transform((ids) => ids ?? []);
 const members = z.object({ in_users: chosen, in_groups: chosen, in_roles: chosen });
 const passwordForm = z.object({ password: text, confirm: text });
-const groupForm = members.extend({ name, auto_create_role: flag.nullish() });
+const groupForm = members.extend({ name, auto_create_role: booleanParam.nullish() });
 /** Maximum number of unlisted members to look up for a form. Further members are not shown and are left unchanged. */
 const OTHERS_SHOWN_MAX = 100;
 
@@ -69,14 +69,12 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
             password('password', 'New password'),
             password('confirm', 'Confirm password'),
             {
-              ...{
-                name: 'link',
-                label: 'Or send the user this reset link',
-                type: 'text',
-                optional: true,
-                readonly: true,
-              },
-              value: (await actOnUser({ accounts, passwords }, id, { type: 'password-link' })).url,
+              name: 'link',
+              label: 'Or send the user this reset link',
+              type: 'text',
+              optional: true,
+              readonly: true,
+              value: (await runUserAction({ accounts, passwords }, id, { type: 'password-link' })).url,
               help: 'The link lets the user choose a new password. Anyone who has it can use it once, within 24 hours.',
             },
           ],
@@ -84,7 +82,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
       },
       async save(id, body) {
         const { email } = (await accounts.administration.user(id)).record;
-        await actOnUser({ accounts }, id, { type: 'set-password', ...parse(passwordForm, body) });
+        await runUserAction({ accounts }, id, { type: 'set-password', ...parse(passwordForm, body) });
         log.info({ account: id }, 'password changed by an administrator');
         return `The password of ${email} has been changed.`;
       },
@@ -104,14 +102,14 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
         const submitted = parse(members, body);
         const { given, groups } = ofUser(accounts, id);
         for (const role of changedIn(given, submitted.in_roles)) {
-          const { users } = existing(roles.get(role), 'role', role);
+          const { users } = requireFound(roles.get(role), 'role', role);
           await roles.change(role, { users: toggled(users, id) });
         }
         for (const group of changedIn(groups, submitted.in_groups)) {
-          const { users } = existing(roles.group(group), 'group', group);
+          const { users } = requireFound(roles.group(group), 'group', group);
           await roles.changeGroup(group, { users: toggled(users, id) });
         }
-        return `${email} has ${counted(submitted.in_roles.length, 'role')} and is in ${counted(submitted.in_groups.length, 'group')}.`;
+        return `${email} has ${pluralise(submitted.in_roles.length, 'role')} and is in ${pluralise(submitted.in_groups.length, 'group')}.`;
       },
     },
   ];
@@ -119,8 +117,8 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
 
 function groupForms(accounts: Accounts): AdminForm[] {
   const { roles } = accounts;
-  const role = (id: string): Role => existing(roles.get(id), 'role', id);
-  const group = (id: string): Group => existing(roles.group(id), 'group', id);
+  const role = (id: string): Role => requireFound(roles.get(id), 'role', id);
+  const group = (id: string): Group => requireFound(roles.group(id), 'group', id);
   const withRole = (id: string) =>
     roles
       .listGroups({ deleted: false })
@@ -155,7 +153,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
         for (const other of changedIn(withRole(id), submitted.in_groups)) {
           await roles.changeGroup(other, { roles: toggled(group(other).roles, id) });
         }
-        return `The role ${name} is assigned to ${counted(submitted.in_users.length, 'user')} and ${counted(submitted.in_groups.length, 'group')}.`;
+        return `The role ${name} is assigned to ${pluralise(submitted.in_users.length, 'user')} and ${pluralise(submitted.in_groups.length, 'group')}.`;
       },
     },
     {
@@ -184,7 +182,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
         const given = submitted.in_roles.map((id) => role(id).id);
         const ownRole = submitted.auto_create_role ?? false;
         const created = await roles.createGroup({ name: submitted.name, users, roles: given }, { ownRole });
-        return `The group ${created.name} has been created with ${counted(users.length, 'user')} and ${counted(created.roles.length, 'role')}.`;
+        return `The group ${created.name} has been created with ${pluralise(users.length, 'user')} and ${pluralise(created.roles.length, 'role')}.`;
       },
     },
     {
@@ -213,20 +211,24 @@ function groupForms(accounts: Accounts): AdminForm[] {
         // Retain deleted roles: the form does not show them, and they may be restored.
         const unseen = before.roles.filter((one) => roles.get(one)?.deleted ?? true);
         await roles.changeGroup(id, { users, roles: [...unseen, ...submitted.in_roles.map((one) => role(one).id)] });
-        return `The group ${before.name} has ${counted(users.length, 'user')} and ${counted(submitted.in_roles.length, 'role')}.`;
+        return `The group ${before.name} has ${pluralise(users.length, 'user')} and ${pluralise(submitted.in_roles.length, 'role')}.`;
       },
     },
   ];
 }
 
 function quotaForms(accounts: Accounts): AdminForm[] {
-  const quota = (id: string) => existing(accounts.quotas.get(id), 'quota', id);
+  const quota = (id: string) => requireFound(accounts.quotas.get(id), 'quota', id);
   const amount = (value: string) => ({
     ...textInput('amount', value),
     help: 'Examples: "10000MB", "99 gb", "unlimited"',
   });
   const oneOf = (field: string, label: string, options: Option[], value: string) => ({
-    ...{ name: field, label, type: 'select', options, value },
+    name: field,
+    label,
+    type: 'select',
+    options,
+    value,
   });
   const operation = (value: string) =>
     oneOf('operation', 'Assign, increase by amount, or decrease by amount?', OPERATIONS, value);
@@ -259,7 +261,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
       path: '/admin/edit_quota',
       async show(id) {
         const before = quota(id);
-        const value = before.amount === null ? 'unlimited' : niceSize(before.amount);
+        const value = before.amount === null ? 'unlimited' : formatGalaxySize(before.amount);
         return { title: `Size of the quota ${before.name}`, inputs: [amount(value), operation(before.operation)] };
       },
       save: (id, body) => changeQuota(accounts, id, body),

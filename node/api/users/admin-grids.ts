@@ -3,18 +3,18 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountRecord } from '../../../protocol/account/records.js';
-import { isUnverified } from '../../accounts/admission/admission.js';
+import { isEmailUnverified } from '../../accounts/admission/admission.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { parse, whole } from '../http/validation.js';
-import { galaxyTime, niceSize } from '../serializers/time.js';
+import { integerParam, parse } from '../http/validation.js';
+import { formatGalaxySize, formatGalaxyTime } from '../serializers/time.js';
 
 type Uses = 'accounts' | 'tables' | 'datatypes' | 'toolbox' | 'jobs';
 type Row = Record<string, unknown> & { id: string; deleted: boolean };
 
 const query = z.object({
-  limit: whole({ min: 1, max: 1000 }).default(25),
-  offset: whole({ min: 0, max: 10_000_000 }).default(0),
+  limit: integerParam({ min: 1, max: 1000 }).default(25),
+  offset: integerParam({ min: 0, max: 10_000_000 }).default(0),
   search: z.string().max(1000).default(''),
   sort_by: z.string().max(64).default('name'),
   sort_desc: z.enum(['true', 'false']).default('false'),
@@ -41,7 +41,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
       () =>
         both((deleted) => quotas.list({ deleted })).map((quota) => ({
           ...named(quota),
-          amount: `${quota.operation} ${quota.amount === null ? 'unlimited' : niceSize(quota.amount)}`,
+          amount: `${quota.operation} ${quota.amount === null ? 'unlimited' : formatGalaxySize(quota.amount)}`,
           groups: groupNames(quota.groups),
           default_type: quota.defaultFor,
         })),
@@ -62,7 +62,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
     const { rows, rows_total } = paged(request, all.map(userRow));
     // Disk usage needs the account's view, so compute it only for the rows on this page.
     for (const row of rows) {
-      row.disk_usage = niceSize((await accounts.homed.view(row.id)).usage().bytes);
+      row.disk_usage = formatGalaxySize((await accounts.homed.view(row.id)).usage().bytes);
       row.groups = roles
         .groupsOf(row.id)
         .map(({ name }) => name)
@@ -164,11 +164,11 @@ function userRow(record: AccountRecord): Row {
     username: record.username,
     deleted: record.deleted ?? false,
     purged: record.purged,
-    active: !isUnverified(record),
+    active: !isEmailUnverified(record),
     external: false,
     status: record.deleted ? 'deleted' : 'ok',
     last_login: null,
-    create_time: galaxyTime(record.createdAt),
+    create_time: formatGalaxyTime(record.createdAt),
   };
 }
 

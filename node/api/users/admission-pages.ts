@@ -1,21 +1,21 @@
 /** Renders the pages for confirming an e-mail address and accepting the terms of use. They work without JavaScript. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { formPage } from '../http/form-page.js';
+import { renderFormPage } from '../http/form-page.js';
 
 export const TERMS_PATH = '/user/accept_terms';
-export const RESEND_PATH = '/user/resend_verification';
+export const RESEND_VERIFICATION_PATH = '/user/resend_verification';
 
-export function verificationPage({ email, csrf }: { email: string; csrf: string }): string {
-  return formPage(
+export function renderVerificationPage({ email, csrf }: { email: string; csrf: string }): string {
+  return renderFormPage(
     'Confirm your e-mail address',
     `<p>To start working, open the link in the message to <strong>${escapeHtml(email)}</strong>.</p>
 <p>If this address is wrong, sign out and register again, or ask the administrator to correct it.</p>
-<form method="post" action="${RESEND_PATH}"><button>Send a new link</button></form>
+<form method="post" action="${RESEND_VERIFICATION_PATH}"><button>Send a new link</button></form>
 ${signOutLink(csrf)}`,
   );
 }
 
-export function termsPage({
+export function renderTermsPage({
   institution,
   url,
   to,
@@ -24,7 +24,7 @@ export function termsPage({
   const fields = Object.entries({ terms_url: url, to, session_csrf_token: csrf }).map(
     ([name, value]) => `<input type="hidden" name="${name}" value="${escapeHtml(value)}">`,
   );
-  return formPage(
+  return renderFormPage(
     'Terms of use',
     `<p>To work here, you must accept the
 <a href="${escapeHtml(url)}" target="_blank" rel="noopener">terms of use of ${escapeHtml(institution)}</a>.</p>
@@ -33,8 +33,8 @@ ${signOutLink(csrf)}`,
   );
 }
 
-export function resultPage(title: string, text: string): string {
-  return formPage(title, `<p>${escapeHtml(text)}</p>\n<p><a href="/">Continue to Galaxy</a></p>`);
+export function renderMessagePage(title: string, text: string): string {
+  return renderFormPage(title, `<p>${escapeHtml(text)}</p>\n<p><a href="/">Continue to Galaxy</a></p>`);
 }
 
 function signOutLink(csrf: string): string {

@@ -5,16 +5,22 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { PendingStep } from '../../accounts/admission/admission.js';
+import type { PendingAdmissionStep } from '../../accounts/admission/admission.js';
 import { ACTIVATE_PATH } from '../../accounts/admission/email-verification.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isNobody, refuseForeignForm, requireAccount, requireAdmin } from '../http/auth.js';
+import { isAnonymousCaller, rejectCrossSiteForm, requireAccount, requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { sendFormPage } from '../http/form-page.js';
-import { isPageLoad, localTarget } from '../http/moved.js';
+import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiContext, RouteFile } from '../http/route-file.js';
 import { entityIdParam, parse } from '../http/validation.js';
-import { RESEND_PATH, resultPage, TERMS_PATH, termsPage, verificationPage } from './admission-pages.js';
+import {
+  RESEND_VERIFICATION_PATH,
+  renderMessagePage,
+  renderTermsPage,
+  renderVerificationPage,
+  TERMS_PATH,
+} from './admission-pages.js';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -24,14 +30,14 @@ declare module 'fastify' {
 }
 
 const STEP_PATH = '/user/admission';
-export const BEFORE_ADMISSION = { config: { beforeAdmission: true }, exposeHeadRoute: false };
+export const SKIP_ADMISSION_CHECK = { config: { beforeAdmission: true }, exposeHeadRoute: false };
 
 const text = z.string().max(4096);
 const stepQuery = z.object({ to: text.optional() });
 const activateQuery = z.object({ token: text.default('') });
 const termsForm = z.object({ terms_url: text, to: text.optional(), session_csrf_token: text });
 
-export function installAdmission(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
+export function installAdmissionCheck(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
   app.addHook('onRequest', (request, reply, done) => {
     const step = pendingStep(deps, request.caller);
     if (step === undefined || request.routeOptions.config?.beforeAdmission) done();
@@ -41,7 +47,11 @@ export function installAdmission(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
 }
 
 /** Sends the verification e-mail after sign-up. A failure is only logged, because the user can request another. */
-export async function sendFirstLink(context: ApiContext, request: FastifyRequest, account: string): Promise<void> {
+export async function sendSignUpVerification(
+  context: ApiContext,
+  request: FastifyRequest,
+  account: string,
+): Promise<void> {
   await context.verification?.send(account, request.clientAddress).catch((err: unknown) => {
     context.log.warn({ account, err }, 'failed to send the verification e-mail');
   });
@@ -50,22 +60,22 @@ export async function sendFirstLink(context: ApiContext, request: FastifyRequest
 export const admissionRoutes: RouteFile = (app, context) => {
   const { accounts, verification, options, identity, server } = context;
 
-  app.get(STEP_PATH, BEFORE_ADMISSION, async (request, reply) => {
-    const to = localTarget(parse(stepQuery, request.query).to);
+  app.get(STEP_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
+    const to = toSafeRedirectPath(parse(stepQuery, request.query).to);
     const step = pendingStep(context, request.caller);
     if (step === undefined || request.session === undefined) return reply.redirect(encodeNonAscii(to), 303);
     const { account, csrf } = request.session;
     const page =
       step === 'verify-email'
-        ? verificationPage({ email: (await accounts.record(account)).email, csrf })
-        : termsPage({ institution: identity.name, url: options['accounts.termsUrl'] ?? '', to, csrf });
+        ? renderVerificationPage({ email: (await accounts.record(account)).email, csrf })
+        : renderTermsPage({ institution: identity.name, url: options['accounts.termsUrl'] ?? '', to, csrf });
     return sendFormPage(reply, page);
   });
 
-  app.post(TERMS_PATH, BEFORE_ADMISSION, async (request, reply) => {
+  app.post(TERMS_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
     const caller = requireAccount(request);
     const form = parse(termsForm, request.body);
-    refuseForeignForm(request, context, server, form.session_csrf_token);
+    rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     // If the terms changed while the page was open, the next page shows the new ones.
     if (pendingStep(context, caller) === 'accept-terms' && form.terms_url === options['accounts.termsUrl']) {
       await accounts.admission.acceptTerms(caller.account, form.terms_url);
@@ -73,17 +83,20 @@ export const admissionRoutes: RouteFile = (app, context) => {
     return reply.redirect(stepUrl(form.to), 303);
   });
 
-  app.get(ACTIVATE_PATH, BEFORE_ADMISSION, async (request, reply) => {
-    if (isNobody(request.caller))
+  app.get(ACTIVATE_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
+    if (isAnonymousCaller(request.caller))
       return reply.redirect(`/login/start?redirect=${encodeURIComponent(request.url)}`, 303);
     try {
       if (verification === undefined) throw accountErrors('bad-verification');
       await verification.confirm(requireAccount(request).account, parse(activateQuery, request.query).token);
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      return sendFormPage(reply.code(400), resultPage('The address was not confirmed', describeError(error)));
+      return sendFormPage(reply.code(400), renderMessagePage('The address was not confirmed', describeError(error)));
     }
-    return sendFormPage(reply, resultPage('Your address is confirmed', 'Your account now uses this e-mail address.'));
+    return sendFormPage(
+      reply,
+      renderMessagePage('Your address is confirmed', 'Your account now uses this e-mail address.'),
+    );
   });
 
   /**
@@ -98,14 +111,14 @@ export const admissionRoutes: RouteFile = (app, context) => {
     return { message: 'A new confirmation link has been sent by e-mail.' };
   };
 
-  app.post(RESEND_PATH, BEFORE_ADMISSION, async (request, reply) => {
+  app.post(RESEND_VERIFICATION_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
     const sending = resend(request, () => requireAccount(request).account);
     if (!request.headers.accept?.includes('text/html')) return sending;
     try {
-      return sendFormPage(reply, resultPage('Check your e-mail', (await sending).message));
+      return sendFormPage(reply, renderMessagePage('Check your e-mail', (await sending).message));
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      return sendFormPage(reply.code(400), resultPage('No link was sent', describeError(error)));
+      return sendFormPage(reply.code(400), renderMessagePage('No link was sent', describeError(error)));
     }
   });
 
@@ -115,8 +128,8 @@ export const admissionRoutes: RouteFile = (app, context) => {
   });
 };
 
-function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: Caller): PendingStep | undefined {
-  if (isNobody(caller) || caller.actingAdmin !== undefined) return undefined;
+function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: Caller): PendingAdmissionStep | undefined {
+  if (isAnonymousCaller(caller) || caller.actingAdmin !== undefined) return undefined;
   const record = caller.view?.get('account', caller.view.account);
   const step = record && accounts.admission.pendingStep(record);
   // API key callers are exempt, so that new terms of use do not break existing scripts.
@@ -124,7 +137,7 @@ function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: Caller): P
 }
 
 function stepUrl(to: string | undefined): string {
-  return `${STEP_PATH}?${new URLSearchParams({ to: localTarget(to) })}`;
+  return `${STEP_PATH}?${new URLSearchParams({ to: toSafeRedirectPath(to) })}`;
 }
 
 /** Percent-encodes non-ASCII characters, which a Location header cannot contain. */

@@ -3,10 +3,10 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { GenomeBuildRecord } from '../../../protocol/account/records.js';
-import { buildsOf } from '../../data/datasets/genome-builds.js';
+import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import type { Routes } from '../http/context.js';
 import { entityId, entityIdParam, parse } from '../http/validation.js';
-import { ownOrAny, ownOrInCharge } from './users.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type CustomBuild = components['schemas']['CustomBuildModel'];
 
@@ -19,10 +19,11 @@ const buildBody = z.object({
 
 export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
   const { accounts, histories, datasets, genomeBuilds } = deps;
-  const owner = async (request: FastifyRequest) => accounts.servedViewOf(await ownOrInCharge(request, accounts));
+  const owner = async (request: FastifyRequest) =>
+    accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));
 
   app.get('/api/users/:id/custom_builds', async (request) =>
-    buildsOf(await accounts.servedViewOf(ownOrAny(request))).map(customBuild),
+    listCustomBuilds(await accounts.servedViewOf(requireSelfOrAdmin(request))).map(customBuild),
   );
 
   app.put('/api/users/:id/custom_builds/:key', async (request, reply) => {

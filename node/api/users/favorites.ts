@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parse } from '../http/validation.js';
-import { ownOrAny, ownOrInCharge } from './users.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Favorites = Required<components['schemas']['FavoriteObjectsSummary']>;
 
@@ -33,14 +33,16 @@ export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
     change: (now: Favorites) => Favorites,
   ): Promise<Favorites> => {
     // Store favourites as a JSON string, which is the format that Galaxy's client reads.
-    const value = await accounts.changePreference(await ownOrInCharge(request, accounts), 'favorites', (old) =>
-      JSON.stringify(withoutEmpty(change(parseFavorites(old)))),
+    const value = await accounts.changePreference(
+      await requireSelfOrInstitutionAdmin(request, accounts),
+      'favorites',
+      (old) => JSON.stringify(withoutEmpty(change(parseFavorites(old)))),
     );
     return parseFavorites(value);
   };
 
   app.get('/api/users/:id/favorites', async (request) =>
-    parseFavorites((await accounts.record(ownOrAny(request))).preferences.favorites),
+    parseFavorites((await accounts.record(requireSelfOrAdmin(request))).preferences.favorites),
   );
 
   app.put('/api/users/:id/favorites/order', (request) => {

@@ -8,7 +8,7 @@ import { apiErrors } from '../http/errors.js';
 import type { RouteFile } from '../http/route-file.js';
 import { entityId, parse } from '../http/validation.js';
 
-export const OWN_ACCOUNT_PATH = '/admin/own_account';
+export const END_IMPERSONATION_PATH = '/admin/own_account';
 
 export const impersonationRoutes: RouteFile = (app, context) => {
   const { options, impersonations } = context;
@@ -23,7 +23,7 @@ export const impersonationRoutes: RouteFile = (app, context) => {
     return reply.header('cache-control', 'no-store').redirect('/', 303);
   });
 
-  app.get(OWN_ACCOUNT_PATH, { exposeHeadRoute: false }, async (request, reply) => {
+  app.get(END_IMPERSONATION_PATH, { exposeHeadRoute: false }, async (request, reply) => {
     const token = request.session && (await impersonations.end(request.session));
     if (token !== undefined) setSessionCookie(request, reply, token, context);
     return reply.header('cache-control', 'no-store').redirect(token === undefined ? '/' : '/admin/users', 303);

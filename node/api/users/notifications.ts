@@ -4,21 +4,21 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { actOnUser } from '../../accounts/administration/user-actions.js';
+import { runUserAction } from '../../accounts/administration/user-actions.js';
 import type { Broadcast } from '../../accounts/notifications/broadcasts.js';
-import { preferencesOf } from '../../accounts/notifications/notifications.js';
+import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
 import {
   broadcastContent,
-  CATEGORIES,
   messageContent,
-  preferences,
-  variant,
-} from '../../accounts/notifications/shapes.js';
+  NOTIFICATION_CATEGORIES,
+  notificationPreferencesSchema,
+  notificationVariantSchema,
+} from '../../accounts/notifications/schemas.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, entityIdParam, parse, whole } from '../http/validation.js';
-import { galaxyTime } from '../serializers/time.js';
+import { entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { formatGalaxyTime } from '../serializers/time.js';
 
 type Schemas = components['schemas'];
 
@@ -38,18 +38,24 @@ const ids = z.array(entityId).max(RECIPIENTS_MAX);
 const times = { publication_time: time.nullish(), expiration_time: time.nullish() };
 const messageBody = z.object({
   recipients: z.object({ user_ids: ids.default([]), group_ids: ids.default([]), role_ids: ids.default([]) }),
-  notification: z.object({ source, variant, category: z.enum(CATEGORIES), content: messageContent, ...times }),
+  notification: z.object({
+    source,
+    variant: notificationVariantSchema,
+    category: z.enum(NOTIFICATION_CATEGORIES),
+    content: messageContent,
+    ...times,
+  }),
 });
-const broadcastBody = z.object({ source, variant, content: broadcastContent, ...times });
+const broadcastBody = z.object({ source, variant: notificationVariantSchema, content: broadcastContent, ...times });
 const broadcastChange = broadcastBody.partial().extend({
   source: source.nullish(),
-  variant: variant.nullish(),
+  variant: notificationVariantSchema.nullish(),
   content: broadcastContent.nullish(),
 });
 const changes = z.object({ seen: z.boolean().nullish(), deleted: z.boolean().nullish() });
 const listQuery = z.object({
-  limit: whole({ min: 1, max: 1000 }).optional(),
-  offset: whole({ min: 0, max: 1_000_000 }).optional(),
+  limit: integerParam({ min: 1, max: 1000 }).optional(),
+  offset: integerParam({ min: 0, max: 1_000_000 }).optional(),
 });
 const SHOWN_MAX = 1000;
 
@@ -90,7 +96,9 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
     let sent = 0;
     for (const account of recipientsOf(accounts, recipients)) {
       try {
-        if ((await actOnUser({ accounts, notifications }, account, { type: 'notify', notification: requested })).sent)
+        if (
+          (await runUserAction({ accounts, notifications }, account, { type: 'notify', notification: requested })).sent
+        )
           sent += 1;
       } catch (error) {
         // A failing home node must not block other recipients. The response counts the successful deliveries.
@@ -119,13 +127,13 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/notifications/preferences', async (request, reply) => {
     const { view } = requireAccount(request);
     reply.header('supported-channels', mail.isOn ? 'push,email' : 'push');
-    return { preferences: preferencesOf(view) } satisfies Schemas['UserNotificationPreferences'];
+    return { preferences: getNotificationPreferences(view) } satisfies Schemas['UserNotificationPreferences'];
   });
   app.put('/api/notifications/preferences', async (request): Promise<Schemas['UserNotificationPreferences']> => {
     const { account } = requireAccount(request);
-    const requested = parse(z.object({ preferences }), request.body).preferences;
+    const requested = parse(z.object({ preferences: notificationPreferencesSchema }), request.body).preferences;
     const unknown = Object.keys(requested).find(
-      (category) => !CATEGORIES.some((requireNotification) => requireNotification === category),
+      (category) => !NOTIFICATION_CATEGORIES.some((requireNotification) => requireNotification === category),
     );
     if (unknown !== undefined) {
       throw apiErrors('bad-parameter', { parameter: 'preferences', reason: `has no category "${unknown}"` });
@@ -212,10 +220,10 @@ function shown({ id, source, variant, createdAt, publishedAt, expiresAt }: Notif
     id,
     source,
     variant,
-    create_time: galaxyTime(createdAt),
-    update_time: galaxyTime(updatedAt),
-    publication_time: galaxyTime(publishedAt),
-    expiration_time: expiresAt === null ? null : galaxyTime(expiresAt),
+    create_time: formatGalaxyTime(createdAt),
+    update_time: formatGalaxyTime(updatedAt),
+    publication_time: formatGalaxyTime(publishedAt),
+    expiration_time: expiresAt === null ? null : formatGalaxyTime(expiresAt),
   };
 }
 
@@ -224,7 +232,7 @@ function serializeNotification(record: NotificationRecord): Schemas['UserNotific
     ...shown(record, record.applied),
     category: record.category as 'message',
     content: record.content as JsonObject & Schemas['MessageNotificationContent'],
-    seen_time: record.seenAt == null ? null : galaxyTime(record.seenAt),
+    seen_time: record.seenAt == null ? null : formatGalaxyTime(record.seenAt),
     deleted: record.deleted ?? false,
   };
 }

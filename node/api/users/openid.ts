@@ -3,18 +3,18 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { SignedIn } from '../../accounts/accounts.js';
-import { linkedTo } from '../../accounts/auth/identities.js';
+import type { SignInResult } from '../../accounts/accounts.js';
+import { listLinkedIdentities } from '../../accounts/auth/identities.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isNetworkNameDead } from '../entrance/requests.js';
-import { cookieOptions, isNobody, letIn, requireAccount } from '../http/auth.js';
-import { entryPage } from '../http/entry-page.js';
-import { readForm, releaseAll } from '../http/form-body.js';
-import { addressHere, beginHandOff, leaveToNextPage } from '../http/hand-off.js';
+import { isNetworkAddressDown } from '../entrance/requests.js';
+import { completeSignIn, cookieOptions, isAnonymousCaller, requireAccount } from '../http/auth.js';
+import { renderInterstitialPage } from '../http/entry-page.js';
+import { readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { beginSignInHandOff, deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
-import { sendFirstLink } from './admission.js';
-import { ownPath } from './user-legacy.js';
+import { sendSignUpVerification } from './admission.js';
+import { parseLocalRedirectPath } from './user-legacy.js';
 
 const COOKIE = 'galaxyopenid';
 const COOKIE_SECONDS = 600;
@@ -28,31 +28,33 @@ export const openIdRoutes: RouteFile = (app, context) => {
     reply.setCookie(COOKIE, value, { ...cookie(request), maxAge: COOKIE_SECONDS });
 
   /** Returns the signed-in account to link an identity to. Anonymous accounts are excluded, because they expire. */
-  const userOf = ({ caller }: FastifyRequest) => (isNobody(caller) ? undefined : caller.account);
+  const userOf = ({ caller }: FastifyRequest) => (isAnonymousCaller(caller) ? undefined : caller.account);
 
   /** Completes the sign-in and returns the next URL, which on a member node passes through the network's address. */
-  const finishSignIn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignedIn, to: string) => {
+  const finishSignIn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignInResult, to: string) => {
     const { here, handOff } = signedIn;
-    const staysHere = handOff === undefined || (here && (await isNetworkNameDead(request, context)));
-    const handOffTarget = staysHere ? undefined : beginHandOff(request, reply, context, handOff, to);
+    const staysHere = handOff === undefined || (here && (await isNetworkAddressDown(request, context)));
+    const handOffTarget = staysHere ? undefined : beginSignInHandOff(request, reply, context, handOff, to);
     if (!here && handOffTarget === undefined) throw accountErrors('elsewhere');
-    await letIn(request, reply, signedIn, context);
+    await completeSignIn(request, reply, signedIn, context);
     return handOffTarget?.url ?? to;
   };
 
   app.get('/authnz', async (request) =>
-    linkedTo(requireAccount(request).view).map(({ id, provider, email }) => ({
-      ...{ id, provider, email },
+    listLinkedIdentities(requireAccount(request).view).map(({ id, provider, email }) => ({
+      id,
+      provider,
+      email,
       provider_label: labelOf(provider),
     })),
   );
 
   app.post('/authnz/:provider/login', async (request, reply) => {
     const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : EMPTY_FORM;
-    await releaseAll(files.values());
-    const to = ownPath(parse(loginForm, fields).next);
+    await releaseUploadedFiles(files.values());
+    const to = parseLocalRedirectPath(parse(loginForm, fields).next);
     const provider = providerOf(request);
-    const here = addressHere(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
+    const here = getVerifiedOwnUrl(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
     const redirectUri = `${here.replace(/\/$/, '')}/authnz/${provider}/callback`;
     const begun = await entrance.begin(provider, redirectUri, { account: userOf(request), to });
     setStateCookie(request, reply, begun.keep);
@@ -99,7 +101,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
       await context.audit?.record({ type: 'sign-in-failed', via: 'provider', details }, { fold: true });
       const text = [error.message, error.mend].filter((sentence) => sentence !== '');
       const link = { url: '/login/start', text: 'Go to the sign-in page' };
-      const page = entryPage({ title: 'You are not signed in', text, link, request: request.id });
+      const page = renderInterstitialPage({ title: 'You are not signed in', text, link, request: request.id });
       return reply.code(403).type('text/html; charset=utf-8').send(page);
     }
   });
@@ -110,10 +112,11 @@ export const openIdRoutes: RouteFile = (app, context) => {
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);
-    await sendFirstLink(context, request, signedIn.account);
+    await sendSignUpVerification(context, request, signedIn.account);
     reply.clearCookie(COOKIE, cookie(request));
     // The client navigates without a page load, so defer the network hand-off to the next one.
-    if ((await finishSignIn(request, reply, signedIn, '/')) !== '/') leaveToNextPage(request, reply, options.publicUrl);
+    if ((await finishSignIn(request, reply, signedIn, '/')) !== '/')
+      deferSignInHandOff(request, reply, options.publicUrl);
     return { redirect_uri: '/' };
   });
 

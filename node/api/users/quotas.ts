@@ -2,15 +2,15 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { parseAmount, type Quota } from '../../accounts/quotas.js';
+import { parseQuotaAmount, type Quota } from '../../accounts/quotas.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { apiErrors, existing, requireDeleted } from '../http/errors.js';
-import { purgeFlag } from '../http/queries.js';
-import { sendText } from '../http/text.js';
-import { entityIdParam, flag, parse } from '../http/validation.js';
-import { niceSize } from '../serializers/time.js';
-import { plainUser } from '../serializers/user.js';
+import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
+import { purgeFlagSchema } from '../http/queries.js';
+import { sendJsonString } from '../http/text.js';
+import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { formatGalaxySize } from '../serializers/time.js';
+import { serializeBasicUser } from '../serializers/user.js';
 
 type Details = components['schemas']['QuotaDetails'];
 type Summary = components['schemas']['QuotaSummary'];
@@ -45,12 +45,12 @@ export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
   const named = (request: FastifyRequest): Quota => {
     requireAdmin(request);
     const id = entityIdParam(request.params);
-    return existing(quotas.get(id), 'quota', id);
+    return requireFound(quotas.get(id), 'quota', id);
   };
 
   app.get('/api/quotas', async (request) => {
     requireAdmin(request);
-    const { deleted } = parse(z.object({ deleted: flag.optional() }), request.query);
+    const { deleted } = parse(z.object({ deleted: booleanParam.optional() }), request.query);
     return quotas.list({ deleted: deleted ?? false }).map(summary);
   });
   app.get('/api/quotas/deleted', async (request) => {
@@ -69,28 +69,28 @@ export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
   }
 
   app.put('/api/quotas/:id', async (request, reply) =>
-    sendText(reply, await changeQuota(accounts, named(request).id, request.body)),
+    sendJsonString(reply, await changeQuota(accounts, named(request).id, request.body)),
   );
 
   app.delete('/api/quotas/:id', async (request, reply) => {
     const quota = named(request);
     assertNotDefault(quota);
     await quotas.change(quota.id, { deleted: true });
-    const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
+    const purge = parse(purgeFlagSchema, request.query).purge ?? parse(purgeFlagSchema, request.body).purge ?? false;
     if (purge) await quotas.remove(quota.id);
-    return sendText(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
+    return sendJsonString(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
   });
   app.post('/api/quotas/:id/purge', async (request, reply) => {
     const quota = named(request);
     requireDeleted('quota', quota, 'purged');
     await quotas.remove(quota.id);
-    return sendText(reply, `Purged 1 quotas: ${quota.name}`);
+    return sendJsonString(reply, `Purged 1 quotas: ${quota.name}`);
   });
   app.post('/api/quotas/deleted/:id/undelete', async (request, reply) => {
     const found = named(request);
     requireDeleted('quota', found, 'undeleted');
     const quota = await quotas.change(found.id, { deleted: false });
-    return sendText(reply, `Undeleted 1 quotas: ${quota.name}`);
+    return sendJsonString(reply, `Undeleted 1 quotas: ${quota.name}`);
   });
 };
 
@@ -148,11 +148,11 @@ async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Det
     name: quota.name,
     description: quota.description,
     bytes: quota.amount ?? -1,
-    display_amount: quota.amount === null ? 'unlimited' : niceSize(quota.amount),
+    display_amount: quota.amount === null ? 'unlimited' : formatGalaxySize(quota.amount),
     operation: quota.operation,
     quota_source_label: null,
     default: quota.defaultFor ? [{ model_class: 'DefaultQuotaAssociation', type: quota.defaultFor }] : [],
-    users: users.map((user) => ({ model_class: 'UserQuotaAssociation', user: plainUser(user) })),
+    users: users.map((user) => ({ model_class: 'UserQuotaAssociation', user: serializeBasicUser(user) })),
     groups: quota.groups.flatMap((id) => {
       const group = accounts.roles.group(id);
       return group
@@ -165,7 +165,7 @@ async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Det
 /** Describes the changes to a quota in Galaxy's wording, which scripts match. */
 function describeChanges(before: Quota, after: Quota): string {
   const { name } = after;
-  const amount = after.amount === null ? 'unlimited' : niceSize(after.amount);
+  const amount = after.amount === null ? 'unlimited' : formatGalaxySize(after.amount);
   const isOther = before.amount !== after.amount || before.operation !== after.operation;
   return [
     ...(before.name === name ? [] : [`Quota '${before.name}' has been renamed to '${name}'`]),
@@ -187,7 +187,7 @@ function sameMembers(a: Quota, b: Quota): boolean {
 }
 
 function bytesOf(text: string): number | null {
-  const bytes = parseAmount(text);
+  const bytes = parseQuotaAmount(text);
   if (bytes === undefined) {
     throw apiErrors('bad-parameter', { parameter: 'amount', reason: 'is not a size like "10 GB" or "unlimited"' });
   }

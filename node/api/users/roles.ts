@@ -4,10 +4,10 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Group, Role } from '../../accounts/roles.js';
-import { requireAdmin, requireCaller } from '../http/auth.js';
+import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { apiErrors, existing, requireDeleted } from '../http/errors.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
 
 type RoleResponse = components['schemas']['RoleModelResponse'];
 type GroupResponse = components['schemas']['GroupResponse'];
@@ -21,7 +21,7 @@ const roleBody = z.object({
   user_ids: members,
   group_ids: members,
 });
-const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: flag.nullish() });
+const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: booleanParam.nullish() });
 const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids: members });
 
 export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
@@ -32,22 +32,22 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
     return user ? { id, name: user.email } : roles.get(id);
   };
   const knownRoles = async (ids: string[]) => {
-    for (const id of new Set(ids)) existing(await anyRole(id), 'role', id);
+    for (const id of new Set(ids)) requireFound(await anyRole(id), 'role', id);
     return ids;
   };
 
   app.get('/api/roles', async (request) => {
-    const { view, admin } = requireCaller(request);
-    if (admin && isDeleted(request)) return roles.list({ deleted: true }).map(roleAnswer);
+    const { view, admin } = requireAuthenticated(request);
+    if (admin && isDeleted(request)) return roles.list({ deleted: true }).map(serializeRole);
     // An administrator from another institution also sees the roles managed on this node.
     const managed = admin ? roles.list({ deleted: false }) : [];
-    return [...new Set([...choosableRoles(accounts, view), ...managed])].map(roleAnswer);
+    return [...new Set([...listSelectableRoles(accounts, view), ...managed])].map(serializeRole);
   });
 
   app.post('/api/roles', async (request) => {
     requireAdmin(request);
     const body = parse(roleBody, request.body);
-    const groups = (body.group_ids ?? []).map((id) => existing(roles.group(id), 'group', id));
+    const groups = (body.group_ids ?? []).map((id) => requireFound(roles.group(id), 'group', id));
     await requireUsers(accounts, body.user_ids ?? []);
     const role = await roles.create({
       name: body.name,
@@ -56,33 +56,33 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
       users: [...new Set(body.user_ids)],
     });
     for (const group of groups) await roles.changeGroup(group.id, { roles: [...group.roles, role.id] });
-    return roleAnswer(role);
+    return serializeRole(role);
   });
 
   app.get('/api/roles/:id', async (request) => {
-    const { view } = requireCaller(request);
+    const { view } = requireAuthenticated(request);
     const id = entityIdParam(request.params);
-    const choosable = choosableRoles(accounts, view).find((role) => role.id === id);
-    return roleAnswer(choosable ?? existing(roles.get(id), 'role', id));
+    const choosable = listSelectableRoles(accounts, view).find((role) => role.id === id);
+    return serializeRole(choosable ?? requireFound(roles.get(id), 'role', id));
   });
 
   app.delete('/api/roles/:id', async (request) => {
     requireAdmin(request);
-    return roleAnswer(await roles.change(entityIdParam(request.params), { deleted: true }));
+    return serializeRole(await roles.change(entityIdParam(request.params), { deleted: true }));
   });
   app.post('/api/roles/:id/undelete', async (request) => {
     requireAdmin(request);
     const id = entityIdParam(request.params);
-    requireDeleted('role', existing(roles.get(id), 'role', id), 'undeleted');
-    return roleAnswer(await roles.change(id, { deleted: false }));
+    requireDeleted('role', requireFound(roles.get(id), 'role', id), 'undeleted');
+    return serializeRole(await roles.change(id, { deleted: false }));
   });
   app.post('/api/roles/:id/purge', async (request) => {
     requireAdmin(request);
     const id = entityIdParam(request.params);
-    const role = existing(roles.get(id), 'role', id);
+    const role = requireFound(roles.get(id), 'role', id);
     requireDeleted('role', role, 'purged');
     await roles.remove(role.id);
-    return roleAnswer(role);
+    return serializeRole(role);
   });
 
   app.get('/api/groups', async (request) => {
@@ -102,7 +102,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   const group = (request: FastifyRequest): Group => {
     requireAdmin(request);
     const id = entityIdParam(request.params);
-    return existing(roles.group(id), 'group', id);
+    return requireFound(roles.group(id), 'group', id);
   };
   app.get('/api/groups/:id', async (request) => serializeGroup(group(request)));
   app.put('/api/groups/:id', async (request) => {
@@ -169,7 +169,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   const groupRole = async (request: FastifyRequest) => {
     const found = group(request);
     const id = entityIdParam(request.params, 'role');
-    return { found, role: existing(await anyRole(id), 'role', id) };
+    return { found, role: requireFound(await anyRole(id), 'role', id) };
   };
   app.get('/api/groups/:id/roles/:role', async (request) => {
     const { found, role } = await groupRole(request);
@@ -191,7 +191,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
 type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
 
 /** Returns the roles that a user can set on datasets: the private role, sharing roles and the institution's roles. */
-export function choosableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
+export function listSelectableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
   const own = view?.get('account', view.account);
   const shared = view ? [...view.list('role')] : [];
   return [
@@ -213,7 +213,7 @@ export async function requireUsers(accounts: ApiDeps['accounts'], ids: readonly 
   }
 }
 
-export function roleAnswer({ id, name, description, type }: NamedRole): RoleResponse {
+export function serializeRole({ id, name, description, type }: NamedRole): RoleResponse {
   return { model_class: 'Role', id, name, description, type, url: `/api/roles/${id}` };
 }
 
@@ -232,7 +232,7 @@ async function serializeMember(accounts: ApiDeps['accounts'], group: string, use
 }
 
 function isDeleted(request: FastifyRequest): boolean {
-  return parse(z.object({ deleted: flag.optional() }), request.query).deleted ?? false;
+  return parse(z.object({ deleted: booleanParam.optional() }), request.query).deleted ?? false;
 }
 
 function ownRole(email: string): string {

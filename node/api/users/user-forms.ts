@@ -2,14 +2,14 @@
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { actAtHome, actOnUser } from '../../accounts/administration/user-actions.js';
+import { runUserAction, sendUserActionToHome } from '../../accounts/administration/user-actions.js';
 import { needsVerification } from '../../accounts/admission/policy.js';
-import { homeErrors } from '../../network/homes/home-errors.js';
-import { requireCaller, setSessionCookie } from '../http/auth.js';
+import { accountHomeErrors } from '../../network/homes/home-errors.js';
+import { requireAuthenticated, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parse } from '../http/validation.js';
-import { ownOrAny, ownOrInCharge } from './users.js';
+import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 const text = z.string().max(2048);
 const informationBody = z.object({ email: text.nullish(), username: text.nullish() });
@@ -22,7 +22,7 @@ export function userFormRoutes(
   const { accounts, verification, options, log } = deps;
 
   app.get('/api/users/:id/information/inputs', async (request) => {
-    const { email, username } = (await accounts.administration.user(ownOrAny(request))).record;
+    const { email, username } = (await accounts.administration.user(requireSelfOrAdmin(request))).record;
     return {
       email,
       username,
@@ -41,12 +41,12 @@ export function userFormRoutes(
     };
   });
   app.put('/api/users/:id/information/inputs', async (request) => {
-    const account = await ownOrInCharge(request, accounts);
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const { email, username } = parse(informationBody, request.body);
     const source = request.caller.admin ? 'admin' : 'user';
     const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
     if (request.caller.admin && (await accounts.remote.has(account))) {
-      await actAtHome(accounts.remote, account, { type: 'rename', ...change });
+      await sendUserActionToHome(accounts.remote, account, { type: 'rename', ...change });
     } else if (verification === undefined || !needsVerification(options, source)) {
       await accounts.rename(account, change, source);
     } else if (await verification.requestChange(account, request.clientAddress, change)) {
@@ -56,7 +56,7 @@ export function userFormRoutes(
   });
 
   app.get('/api/users/:id/password/inputs', async (request) => {
-    const account = await ownOrInCharge(request, accounts);
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const field = (name: string, label: string) => ({ name, type: 'password', label, value: '' });
     const own = account === request.caller.account;
     return {
@@ -68,7 +68,7 @@ export function userFormRoutes(
     };
   });
   app.put('/api/users/:id/password/inputs', async (request, reply) => {
-    const account = await ownOrInCharge(request, accounts);
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const body = parse(passwordBody, request.body);
     const own = account === request.caller.account;
     if (own && !body.current)
@@ -77,9 +77,9 @@ export function userFormRoutes(
         reason: 'is missing: please provide your current password',
       });
     const change = { password: body.password, confirm: body.confirm };
-    if (own && request.caller.isAway) throw homeErrors('moved');
+    if (own && request.caller.isAway) throw accountHomeErrors('moved');
     if (own) await accounts.changePassword(account, { ...change, current: body.current ?? '' });
-    else await actOnUser({ accounts }, account, { type: 'set-password', ...change });
+    else await runUserAction({ accounts }, account, { type: 'set-password', ...change });
     log.info({ account, by: request.caller.account ?? 'master key' }, 'password changed');
     // The password change revoked all sessions, so issue a new one to keep this browser signed in.
     if (own && request.session) setSessionCookie(request, reply, (await accounts.openSession(account)).token, deps);
@@ -88,8 +88,8 @@ export function userFormRoutes(
 
   for (const form of ['toolbox_filters', 'communication']) {
     app.get(`/api/users/:id/${form}/inputs`, async (request) => {
-      requireCaller(request);
-      ownOrAny(request);
+      requireAuthenticated(request);
+      requireSelfOrAdmin(request);
       return { inputs: [] };
     });
   }

@@ -2,16 +2,16 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { actAtHome, actOnUser } from '../../accounts/administration/user-actions.js';
+import { runUserAction, sendUserActionToHome } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { homeErrors } from '../../network/homes/home-errors.js';
-import { isDirect } from '../http/administration.js';
-import { requireUnrevoked } from '../http/auth.js';
+import { accountHomeErrors } from '../../network/homes/home-errors.js';
+import { isDirectRequest } from '../http/administration.js';
+import { recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendText } from '../http/text.js';
-import { galaxyTime } from '../serializers/time.js';
-import { ownOrAny, ownOrInCharge, servedUser } from './users.js';
+import { sendJsonString } from '../http/text.js';
+import { formatGalaxyTime } from '../serializers/time.js';
+import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
@@ -19,45 +19,45 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
   const { accounts } = deps;
   // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
   const create = async (request: FastifyRequest, replaces = request.session !== undefined) => {
-    const account = await ownOrInCharge(request, accounts);
-    await servedUser(accounts, account);
-    const authorize = () => requireUnrevoked(request, deps);
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
+    await getAdministeredUserView(accounts, account);
+    const authorize = () => recheckCredentials(request, deps);
     if (await accounts.remote.has(account)) {
       // Only the home node can ensure that a key being revoked does not create its own successor.
-      if (account === request.caller.account) throw homeErrors('moved');
+      if (account === request.caller.account) throw accountHomeErrors('moved');
       await authorize();
-      return (await actAtHome(accounts.remote, account, { type: 'create-key', replaces })).key;
+      return (await sendUserActionToHome(accounts.remote, account, { type: 'create-key', replaces })).key;
     }
     return replaces ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
   };
   const newestKey = async (request: FastifyRequest) => {
-    const account = await ownOrInCharge(request, accounts);
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
     return accounts.keys.newest(account);
   };
 
   app.get('/api/users/:id/api_key', async (request, reply) => {
-    await servedUser(accounts, ownOrAny(request));
-    return sendText(reply, (await newestKey(request))?.key ?? (await create(request, false)));
+    await getAdministeredUserView(accounts, requireSelfOrAdmin(request));
+    return sendJsonString(reply, (await newestKey(request))?.key ?? (await create(request, false)));
   });
   app.get('/api/users/:id/api_key/detailed', async (request, reply) => {
     const key = await newestKey(request);
     if (!key) return reply.code(204).send();
-    return { key: key.key, create_time: galaxyTime(key.createdAt) } satisfies Key;
+    return { key: key.key, create_time: formatGalaxyTime(key.createdAt) } satisfies Key;
   });
   app.get('/api/users/:id/api_key/inputs', async (request) => inputs((await newestKey(request))?.key));
-  app.post('/api/users/:id/api_key', async (request, reply) => sendText(reply, await create(request)));
-  app.put('/api/users/:id/api_key', async (request, reply) => sendText(reply, await create(request)));
+  app.post('/api/users/:id/api_key', async (request, reply) => sendJsonString(reply, await create(request)));
+  app.put('/api/users/:id/api_key', async (request, reply) => sendJsonString(reply, await create(request)));
   app.put('/api/users/:id/api_key/inputs', async (request) => inputs(await create(request)));
   app.delete('/api/users/:id/api_key', async (request, reply) => {
-    await actOnUser(deps, ownOrAny(request), { type: 'revoke-keys' });
+    await runUserAction(deps, requireSelfOrAdmin(request), { type: 'revoke-keys' });
     return reply.code(204).send();
   });
 
   app.get('/api/authenticate/baseauth', async (request) => {
-    const { login, password } = basicAuth(request);
+    const { login, password } = parseBasicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
-    if (!here && !(accounts.isAdmin(account) && isDirect(request))) throw accountErrors('elsewhere');
+    if (!here && !(accounts.isAdmin(account) && isDirectRequest(request))) throw accountErrors('elsewhere');
     const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);
@@ -65,7 +65,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     // Return an existing key even if new terms of use are pending, so that existing scripts keep working.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
     return {
-      api_key: (newest ?? (await actOnUser(deps, account, { type: 'create-key', replaces: false }, account))).key,
+      api_key: (newest ?? (await runUserAction(deps, account, { type: 'create-key', replaces: false }, account))).key,
     };
   });
 }
@@ -80,7 +80,7 @@ function inputs(key: string | undefined) {
   };
 }
 
-export function basicAuth(request: FastifyRequest): { login: string; password: string } {
+export function parseBasicAuth(request: FastifyRequest): { login: string; password: string } {
   const header = request.headers.authorization ?? '';
   // BioBlend sends the credentials without naming the scheme; Galaxy reads them all the same.
   const encoded = /^(?:basic )?([A-Za-z0-9+/=]{1,4096})$/i.exec(header)?.[1];

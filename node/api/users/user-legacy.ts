@@ -2,29 +2,29 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { Background } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { SignedIn } from '../../accounts/accounts.js';
-import { actOnUser } from '../../accounts/administration/user-actions.js';
-import { Attempts } from '../../accounts/auth/attempts.js';
+import type { SignInResult } from '../../accounts/accounts.js';
+import { runUserAction } from '../../accounts/administration/user-actions.js';
+import { SignInThrottle } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isNetworkNameDead } from '../entrance/requests.js';
-import { isAdminPage, isDirect } from '../http/administration.js';
+import { isNetworkAddressDown } from '../entrance/requests.js';
+import { isAdminPage, isDirectRequest } from '../http/administration.js';
 import {
   clearSessionCookie,
+  completeSignIn,
   hasCsrfToken,
-  LINKS_COOKIE,
-  letIn,
-  refuseForeign,
-  refuseForeignForm,
+  rejectCrossSiteForm,
+  rejectCrossSiteRequest,
   requireAccount,
+  SHARING_LINKS_COOKIE,
   setSessionCookie,
 } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
-import { beginHandOff, forgetHandOff, leaveToNextPage } from '../http/hand-off.js';
+import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../http/hand-off.js';
 import type { RouteFile } from '../http/route-file.js';
-import { flag, parse } from '../http/validation.js';
-import { BEFORE_ADMISSION, sendFirstLink } from './admission.js';
+import { booleanParam, parse } from '../http/validation.js';
+import { SKIP_ADMISSION_CHECK, sendSignUpVerification } from './admission.js';
 
 const text = z.string().max(2048);
 const loginForm = z.object({
@@ -50,14 +50,14 @@ const changeForm = z.object({
 });
 const logoutQuery = z.object({
   session_csrf_token: text.optional(),
-  logout_all: flag.optional(),
-  show_login: flag.optional(),
+  logout_all: booleanParam.optional(),
+  show_login: booleanParam.optional(),
 });
 
 export const userLegacyRoutes: RouteFile = (app, context) => {
   const { accounts, passwords, impersonations, options, server, clock } = context;
-  const resetThrottle = new Attempts({ clock });
-  const background = new Background({ log: context.log });
+  const resetThrottle = new SignInThrottle({ clock });
+  const background = new BackgroundTasks({ log: context.log });
   app.addHook('onClose', () => background.stop());
 
   /**
@@ -67,39 +67,39 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   const getRedirect = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    { account, here, handOff }: SignedIn,
+    { account, here, handOff }: SignInResult,
     target: string | null | undefined,
   ): Promise<string | null> => {
-    const to = ownPath(target);
-    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirect(request)) return to ?? null;
+    const to = parseLocalRedirectPath(target);
+    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirectRequest(request)) return to ?? null;
     const network = server.networkUrl?.();
     if (network === undefined || handOff === undefined) {
       if (!here) throw accountErrors('elsewhere');
       return to ?? null;
     }
-    if (here && (await isNetworkNameDead(request, context))) return to ?? null;
-    const handOffTarget = beginHandOff(request, reply, context, handOff, to ?? '/');
+    if (here && (await isNetworkAddressDown(request, context))) return to ?? null;
+    const handOffTarget = beginSignInHandOff(request, reply, context, handOff, to ?? '/');
     // Without a verified return address, the user stays on this node or signs in again at the network's address.
     if (handOffTarget === undefined) return here ? (to ?? null) : `${network}/network/go`;
     // When linking an identity, the client ignores the returned redirect.
     const isLinking = request.headers.referer?.includes('connect_external_provider') ?? false;
     if (!handOffTarget.plain || isLinking || !request.url.startsWith('/user/login'))
-      leaveToNextPage(request, reply, options.publicUrl);
+      deferSignInHandOff(request, reply, options.publicUrl);
     return handOffTarget.plain ? handOffTarget.url : (to ?? null);
   };
 
-  app.post('/user/login', BEFORE_ADMISSION, async (request, reply) => {
+  app.post('/user/login', SKIP_ADMISSION_CHECK, async (request, reply) => {
     const form = parse(loginForm, request.body);
-    refuseForeignForm(request, context, server, form.session_csrf_token);
+    rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     const signedIn = await accounts.signIn({ login: form.login, password: form.password, from: request.clientAddress });
     const redirect = await getRedirect(request, reply, signedIn, form.redirect);
-    await letIn(request, reply, signedIn, context);
+    await completeSignIn(request, reply, signedIn, context);
     return { message: 'Success.', redirect };
   });
 
   app.post('/user/create', async (request, reply) => {
     const form = parse(createForm, request.body);
-    refuseForeignForm(request, context, server, form.session_csrf_token);
+    rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
     // Check registration here too, because an embedding program may have created `accounts` without admission rules.
     if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
@@ -108,7 +108,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     const signedIn = await accounts.signUp(form, visitor, byAdmin ? 'admin' : 'user');
     // An administrator who creates an account for another user stays signed in as the administrator.
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
-    await sendFirstLink(context, request, signedIn.account);
+    await sendSignUpVerification(context, request, signedIn.account);
     const redirect = await getRedirect(request, reply, signedIn, form.redirect);
     setSessionCookie(request, reply, (await accounts.openSession(signedIn.account)).token, context);
     return { message: 'Success.', redirect };
@@ -118,7 +118,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     app.route({
       method,
       url: '/user/logout',
-      ...BEFORE_ADMISSION,
+      ...SKIP_ADMISSION_CHECK,
       handler: async (request, reply) => {
         const query = parse(logoutQuery, { ...(request.query as object), ...(request.body as object | undefined) });
         const { session } = request;
@@ -129,19 +129,19 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
           const site = request.headers['sec-fetch-site'];
           const own = site === 'same-origin' || site === 'none';
           if (!own && !hasCsrfToken(request, query.session_csrf_token)) throw apiErrors('cross-site');
-          await actOnUser(context, session.account, {
+          await runUserAction(context, session.account, {
             type: 'sign-out',
             session: query.logout_all ? undefined : session.id,
           });
           if (session.actor !== undefined) {
             await impersonations.end(session);
-            await actOnUser(context, session.actor.account, { type: 'sign-out', session: session.actor.session });
+            await runUserAction(context, session.actor.account, { type: 'sign-out', session: session.actor.session });
           }
-          if (request.caller.links) reply.clearCookie(LINKS_COOKIE, { path: '/' });
+          if (request.caller.links) reply.clearCookie(SHARING_LINKS_COOKIE, { path: '/' });
           context.log.info({ account: session.account, at: clock.now() }, 'signed out');
         }
         clearSessionCookie(request, reply, options.publicUrl);
-        forgetHandOff(request, reply, options.publicUrl);
+        clearHandOffCookies(request, reply, options.publicUrl);
         // Also sign out at the network's address, which would otherwise sign the user straight back in.
         const network = server.networkUrl?.();
         const signedOut = network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
@@ -166,10 +166,10 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   app.post('/user/change_password', async (request, reply) => {
     const { token, current, password, confirm } = parse(changeForm, request.body);
     if (token) {
-      refuseForeign(request, context, server);
+      rejectCrossSiteRequest(request, context, server);
       const signedIn = await passwords.choose(token, password, confirm);
       await getRedirect(request, reply, signedIn, undefined);
-      await letIn(request, reply, signedIn, context);
+      await completeSignIn(request, reply, signedIn, context);
     } else {
       const { account } = requireAccount(request);
       await accounts.changePassword(account, { current: current ?? '', password, confirm: confirm ?? null });
@@ -180,7 +180,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
 };
 
 /** Returns the redirect target if it is a path on this server, or else undefined. Prevents open redirects. */
-export function ownPath(target: string | null | undefined): string | undefined {
+export function parseLocalRedirectPath(target: string | null | undefined): string | undefined {
   if (!target || !/^\/(?![/\\])/.test(target)) return undefined;
   // Browsers drop control characters, and what is left may be another site.
   return target.includes('\\') || hasControlCharacters(target) ? undefined : target;

@@ -2,36 +2,41 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../../protocol/account/records.js';
+import {
+  type AccountRecord,
+  type AccountView,
+  isAccountPurged,
+  isAnonymousAccount,
+} from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
-import { actOnUser } from '../../accounts/administration/user-actions.js';
+import { runUserAction } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
-import type { Sought } from '../../accounts/homed-accounts.js';
-import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
+import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
+import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendText } from '../http/text.js';
-import { entityIdParam, flag, parse, whole } from '../http/validation.js';
+import { sendJsonString } from '../http/text.js';
+import { booleanParam, entityIdParam, integerParam, parse } from '../http/validation.js';
 import {
   type AnonymousUser,
   currentUser,
   type DetailedUser,
   detailedUser,
-  plainUser,
-  quotaOf,
+  getUserQuotaFields,
+  serializeBasicUser,
 } from '../serializers/user.js';
-import { choosableRoles, roleAnswer } from './roles.js';
+import { listSelectableRoles, serializeRole } from './roles.js';
 
 type Usage = components['schemas']['UserQuotaUsage'];
 
 const text = z.string().max(1024);
 const listQuery = z.object({
-  deleted: flag.optional(),
+  deleted: booleanParam.optional(),
   f_email: text.optional(),
   f_name: text.optional(),
   f_any: text.optional(),
-  limit: whole({ min: 0, max: 1000 }).optional(),
-  offset: whole({ min: 0, max: 1_000_000 }).optional(),
+  limit: integerParam({ min: 0, max: 1000 }).optional(),
+  offset: integerParam({ min: 0, max: 1_000_000 }).optional(),
 });
 const createBody = z.object({ email: text, username: text, password: text });
 const updateBody = z.object({ username: text.nullish(), active: z.boolean().nullish() });
@@ -46,7 +51,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   const list = async (request: FastifyRequest, deleted: boolean | undefined) => {
     const query = parse(listQuery, request.query);
-    const caller = requireCaller(request);
+    const caller = requireAuthenticated(request);
     const filter = {
       deleted: deleted ?? query.deleted ?? false,
       ...(query.f_email ? { email: query.f_email } : {}),
@@ -58,7 +63,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     const found = caller.admin ? await accounts.list(filter) : ownRecord(caller.view, filter);
     request.usesAdminRights = caller.admin;
     const offset = query.offset ?? 0;
-    return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(plainUser);
+    return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(serializeBasicUser);
   };
 
   app.get('/api/users', (request) => list(request, undefined));
@@ -67,7 +72,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.post('/api/users', async (request) => {
     requireAdmin(request);
     const { account } = await accounts.signUp(parse(createBody, request.body));
-    const { last_password_change } = plainUser(await accounts.record(account));
+    const { last_password_change } = serializeBasicUser(await accounts.record(account));
     return { ...(await loadUserDetails(accounts, account)), last_password_change };
   });
 
@@ -75,12 +80,12 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.get('/api/whoami', async (request) => {
     const { view } = request.caller;
     const record = view?.get('account', view.account);
-    return record && !isVisitor(record) ? plainUser(record) : null;
+    return record && !isAnonymousAccount(record) ? serializeBasicUser(record) : null;
   });
 
   app.get('/api/users/:id', async (request) => {
     if (isCurrent(request)) return current(request);
-    return loadUserDetails(accounts, ownOrAny(request));
+    return loadUserDetails(accounts, requireSelfOrAdmin(request));
   });
   app.get('/api/users/deleted/:id', async (request) => {
     requireAdmin(request);
@@ -88,60 +93,60 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   });
 
   app.put('/api/users/:id', async (request) => {
-    const account = ownOrAny(request);
+    const account = requireSelfOrAdmin(request);
     const body = parse(updateBody, request.body);
     const activates =
       body.active === true &&
       accounts.admission.awaitsVerification((await accounts.administration.user(account)).record);
     if (activates) requireAdmin(request);
     if (body.username != null)
-      await actOnUser(deps, account, { type: 'rename', username: body.username }, request.caller.account);
-    if (activates) await actOnUser(deps, account, { type: 'verify' });
+      await runUserAction(deps, account, { type: 'rename', username: body.username }, request.caller.account);
+    if (activates) await runUserAction(deps, account, { type: 'verify' });
     return loadUserDetails(accounts, account);
   });
 
   app.delete('/api/users/:id', async (request) => {
-    const account = ownOrAny(request);
-    const { purge } = parse(z.object({ purge: flag.optional() }), {
+    const account = requireSelfOrAdmin(request);
+    const { purge } = parse(z.object({ purge: booleanParam.optional() }), {
       ...(request.query as object),
       ...(request.body as object | undefined),
     });
     if (purge) {
       requireAdmin(request);
-      await actOnUser(deps, account, { type: 'purge' });
-    } else await actOnUser(deps, account, { type: 'disable', disabled: true }, request.caller.account);
+      await runUserAction(deps, account, { type: 'purge' });
+    } else await runUserAction(deps, account, { type: 'disable', disabled: true }, request.caller.account);
     return loadUserDetails(accounts, account);
   });
 
   app.post('/api/users/deleted/:id/undelete', async (request) => {
     requireAdmin(request);
     const account = entityIdParam(request.params);
-    await actOnUser(deps, account, { type: 'disable', disabled: false });
+    await runUserAction(deps, account, { type: 'disable', disabled: false });
     return loadUserDetails(accounts, account);
   });
 
   app.get('/api/users/:id/roles', async (request) => {
-    const account = ownOrAny(request);
-    const own = choosableRoles(accounts, await servedUser(accounts, account));
+    const account = requireSelfOrAdmin(request);
+    const own = listSelectableRoles(accounts, await getAdministeredUserView(accounts, account));
     const given = accounts.roles.of(account);
-    return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(roleAnswer);
+    return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(serializeRole);
   });
 
   const usage = async (request: FastifyRequest): Promise<Usage> => {
-    const account = ownOrAny(request);
+    const account = requireSelfOrAdmin(request);
     const { view } = await accounts.administration.user(account);
     const { bytes } = view.usage();
-    return { quota_source_label: null, total_disk_usage: bytes, ...quotaOf(accounts, view, bytes) };
+    return { quota_source_label: null, total_disk_usage: bytes, ...getUserQuotaFields(accounts, view, bytes) };
   };
   app.get('/api/users/:id/usage', async (request) => [await usage(request)]);
   app.get('/api/users/:id/usage/:label', (request) => usage(request));
   app.get('/api/users/:id/objectstore_usage', async (request) => {
-    const { bytes } = (await accounts.administration.user(ownOrAny(request))).view.usage();
+    const { bytes } = (await accounts.administration.user(requireSelfOrAdmin(request))).view.usage();
     return [{ object_store_id: 'default', total_disk_usage: bytes }];
   });
   // Usage is derived on every request, so there is nothing to recalculate. Galaxy also responds with 204.
   app.put('/api/users/:id/recalculate_disk_usage', async (request, reply) => {
-    ownOrAny(request);
+    requireSelfOrAdmin(request);
     return reply.code(204).send();
   });
   // The same no-op recalculation for the caller's own account.
@@ -153,20 +158,20 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   }
 
   app.put('/api/users/:id/theme/:theme', async (request, reply) => {
-    const account = await ownOrInCharge(request, accounts);
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const { theme } = request.params as { theme: string };
     if (!THEME.test(theme))
       throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a valid theme name' });
     await accounts.setPreferences(account, { theme });
-    return sendText(reply, theme);
+    return sendJsonString(reply, theme);
   });
 
   app.get('/api/users/:id/credentials', async (request) => {
-    ownOrAny(request);
+    requireSelfOrAdmin(request);
     return [];
   });
   app.get('/api/users/:id/beacon', async (request) => {
-    ownOrAny(request);
+    requireSelfOrAdmin(request);
     return { enabled: false };
   });
 }
@@ -174,8 +179,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 /**
  * Returns the account id in the request path. It must be the caller's (or `current`), unless the caller is an admin.
  */
-export function ownOrAny(request: FastifyRequest): string {
-  const caller = requireCaller(request);
+export function requireSelfOrAdmin(request: FastifyRequest): string {
+  const caller = requireAuthenticated(request);
   if (isCurrent(request)) return requireAccount(request).account;
   const account = entityIdParam(request.params);
   if (account !== caller.account && !caller.admin) throw apiErrors('no-access', { what: 'user' });
@@ -183,34 +188,34 @@ export function ownOrAny(request: FastifyRequest): string {
   return account;
 }
 
-/** Like `ownOrAny`, but denies admins access to other institutions' users. For routes that edit or reveal keys. */
-export async function ownOrInCharge(request: FastifyRequest, accounts: Accounts): Promise<string> {
-  const account = ownOrAny(request);
+/** Like `requireSelfOrAdmin`, but denies admins access to other institutions' users. For routes that edit or reveal keys. */
+export async function requireSelfOrInstitutionAdmin(request: FastifyRequest, accounts: Accounts): Promise<string> {
+  const account = requireSelfOrAdmin(request);
   if (account !== request.caller.account) await accounts.remote.requireInCharge(account);
   return account;
 }
 
 /** The view of a user whom this node administers. A purged user counts as missing. */
-export async function servedUser(accounts: Accounts, account: string): Promise<AccountView> {
+export async function getAdministeredUserView(accounts: Accounts, account: string): Promise<AccountView> {
   const { view } = await accounts.administration.user(account);
-  if (isPurged(view)) throw accountErrors('not-found', { id: account });
+  if (isAccountPurged(view)) throw accountErrors('not-found', { id: account });
   return view;
 }
 
 /**
  * Yields the accounts that a listing covers: the caller's or, for an administrator, `user` or all users of this node.
  */
-export async function* viewsAsked(
+export async function* iterateVisibleAccountViews(
   accounts: Pick<Accounts, 'servedViewOf' | 'views'> & Partial<Pick<Accounts, 'remote'>>,
   { view, admin }: Caller,
   user: string | null | undefined,
-  filter: Sought,
+  filter: AccountScanFilter,
 ): AsyncIterable<AccountView> {
   if (!admin) {
     if (view !== undefined) yield view;
   } else if (user && accounts.remote && (await accounts.remote.has(user))) {
     const copy = await accounts.remote.view(user);
-    if (!isPurged(copy)) yield copy;
+    if (!isAccountPurged(copy)) yield copy;
   } else if (user) yield await accounts.servedViewOf(user);
   else yield* accounts.views(filter);
 }

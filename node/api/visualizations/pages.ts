@@ -1,42 +1,42 @@
 /** Routes for Galaxy Pages and their revisions: /api/pages. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { page } from '../../data/histories/query.js';
-import { type PageText, revisionIn } from '../../data/pages/pages.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { reportPage } from '../../workflows/invocations/report.js';
+import { applyOffsetAndLimit } from '../../data/histories/query.js';
+import { getPageRevision, type PageText } from '../../data/pages/pages.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { buildReportPageText } from '../../workflows/invocations/report.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { selected, shownTo } from '../http/shown-lists.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { entityId, entityIdParam, flag, parse, whole } from '../http/validation.js';
+import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { booleanParam, entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
 import { pageDetails, pageSummary, revisionDetails, revisionSummary } from '../serializers/page.js';
 
 const listQuery = z.object({
-  deleted: flag.default(false),
-  show_own: flag.default(true),
-  show_published: flag.default(true),
-  show_shared: flag.default(false),
+  deleted: booleanParam.default(false),
+  show_own: booleanParam.default(true),
+  show_published: booleanParam.default(true),
+  show_shared: booleanParam.default(false),
   user_id: entityId.optional(),
   history_id: entityId.optional(),
   search: z.string().max(1000).optional(),
   sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
-  sort_desc: flag.default(true),
-  limit: whole({ min: 1, max: 1000 }).default(100),
-  offset: whole({ min: 0, max: 1_000_000 }).default(0),
+  sort_desc: booleanParam.default(true),
+  limit: integerParam({ min: 1, max: 1000 }).default(100),
+  offset: integerParam({ min: 0, max: 1_000_000 }).default(0),
 });
 
 const fields = {
-  title: z.string().overwrite(originalText).max(1024).nullish(),
+  title: z.string().overwrite(unescapeActiveMarkup).max(1024).nullish(),
   slug: z.string().max(255).nullish(),
-  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
+  annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
   content: z.string().nullish(),
   content_format: z.enum(['markdown', 'html']).nullish(),
   edit_source: z.string().max(255).nullish(),
 };
 const createBody = z.object({ ...fields, history_id: entityId.nullish(), invocation_id: entityId.nullish() });
-const updateBody = z.object({ ...fields, tags: tagTexts.nullish() });
-const revisionsQuery = z.object({ sort_desc: flag.optional() });
+const updateBody = z.object({ ...fields, tags: requestTagsSchema.nullish() });
+const revisionsQuery = z.object({ sort_desc: booleanParam.optional() });
 
 export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, { pages, histories, invocations }) => {
   const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
@@ -48,12 +48,12 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
 
   app.get('/api/pages', async (request, reply) => {
     const query = parse(listQuery, request.query);
-    const shown = await shownTo(request.caller, pages.shown, query);
+    const shown = await listVisibleShareables(request.caller, pages.shown, query);
     const all = shown.flatMap(({ view, ids }) => pages.list(view, ids).map((one) => ({ view, one })));
     const ofHistory = all.filter(({ one }) => !query.history_id || one.record.history === query.history_id);
-    const found = selected(ofHistory, request.caller, query);
+    const found = filterAndSortShareables(ofHistory, request.caller, query);
     reply.header('total_matches', found.length);
-    return page(found, query.offset, query.limit).map(({ view, one }) => pageSummary(view, one));
+    return applyOffsetAndLimit(found, query.offset, query.limit).map(({ view, one }) => pageSummary(view, one));
   });
 
   app.post('/api/pages', async (request) => {
@@ -68,7 +68,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
     } = parse(createBody, request.body);
     if (history) histories.own(view, history);
     const given = { title: title ?? '', slug, annotation, history: history ?? undefined };
-    const report = invocation && !rest.content ? reportPage(invocations.get(view, invocation)) : undefined;
+    const report = invocation && !rest.content ? buildReportPageText(invocations.get(view, invocation)) : undefined;
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
     return pageDetails(view, await pages.create(account, omitNullish(given), omitNullish(text) as PageText));
@@ -113,7 +113,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
   app.get('/api/pages/:id/revisions/:revision', async (request) => {
     const { view, record } = await readable(request);
     const page = pages.get(view, record.id);
-    return revisionDetails(revisionIn(page, entityIdParam(request.params, 'revision')));
+    return revisionDetails(getPageRevision(page, entityIdParam(request.params, 'revision')));
   });
 
   app.post('/api/pages/:id/revisions/:revision/revert', async (request) => {

@@ -1,17 +1,17 @@
 /** /api/plugins: the visualisations of this node, and the page in which one shows a dataset. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { DatasetFacts } from '../../data/datasets/facts.js';
-import { shows } from '../../data/visualizations/plugin-xml.js';
-import { genomeSource, startOf } from '../../data/visualizations/start.js';
-import { requireHistory } from '../http/auth.js';
+import type { DatasetInfo } from '../../data/datasets/item-info.js';
+import { buildInitialPluginConfig, createGenomeSource } from '../../data/visualizations/initial-config.js';
+import { canPluginShowDatatype } from '../../data/visualizations/plugin-xml.js';
+import { requireAnyAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, flag, parse } from '../http/validation.js';
-import { type PluginAnswer, pluginAnswer } from '../serializers/plugin.js';
-import { inFrame, sendVisualization } from './visualization-page.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
+import { serializeVisualizationPlugin, type VisualizationPluginResponse } from '../serializers/plugin.js';
+import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
 
-const listQuery = z.object({ dataset_id: entityId.optional(), embeddable: flag.default(false) });
+const listQuery = z.object({ dataset_id: entityId.optional(), embeddable: booleanParam.default(false) });
 const oneQuery = z.object({ history_id: entityId.optional() });
 const showQuery = z.object({ dataset_id: entityId.optional() });
 
@@ -20,12 +20,12 @@ const DATASETS_MAX = 500;
 
 type Uses = 'histories' | 'datasets' | 'visualizations' | 'tables';
 
-export const pluginRoutes: Routes<Uses> = (app, deps) => {
+export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
   const { visualizations, datasets, histories } = deps;
-  const serialize = (plugin: Parameters<typeof pluginAnswer>[0]) =>
-    pluginAnswer(plugin, visualizations.logo(plugin.name));
+  const serialize = (plugin: Parameters<typeof serializeVisualizationPlugin>[0]) =>
+    serializeVisualizationPlugin(plugin, visualizations.logo(plugin.name));
 
-  app.get('/api/plugins', async (request): Promise<PluginAnswer[]> => {
+  app.get('/api/plugins', async (request): Promise<VisualizationPluginResponse[]> => {
     const query = parse(listQuery, request.query);
     const facts = query.dataset_id && (await datasetOf(deps, request, query.dataset_id)).facts;
     const all = !facts ? visualizations.list() : isReadable(facts) ? visualizations.for(facts.extension) : [];
@@ -36,7 +36,7 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
     const plugin = pluginOf(deps, request);
     const { history_id: history } = parse(oneQuery, request.query);
     if (history === undefined) return serialize(plugin);
-    const { view } = requireHistory(request);
+    const { view } = requireAnyAccount(request);
     await histories.catchUp(view, [histories.own(view, history)]);
     const { items } = datasets.list(view, history, {
       q: ['deleted', 'visible', 'history_content_type'],
@@ -46,13 +46,13 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
       order: 'hid-dsc',
     });
     const shown = items
-      .filter((item): item is DatasetFacts => item.kind === 'dataset')
-      .filter((facts) => isReadable(facts) && shows(plugin, facts.extension));
+      .filter((item): item is DatasetInfo => item.kind === 'dataset')
+      .filter((facts) => isReadable(facts) && canPluginShowDatatype(plugin, facts.extension));
     return { hdas: shown.map(({ id, hid, record }) => ({ id, hid, name: record.name })) };
   });
 
   app.get('/plugins/visualizations/:name/show', (request, reply) =>
-    inFrame(reply, async () => {
+    withHtmlErrorPage(reply, async () => {
       const plugin = serialize(pluginOf(deps, request));
       const { dataset_id: id } = parse(showQuery, request.query);
       if (id === undefined) {
@@ -60,14 +60,19 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
       }
       const { view, facts } = await datasetOf(deps, request, id);
       const mayRead = ({ record }: typeof facts) => histories.items.mayRead(request.caller, view, record);
-      const config = startOf(plugin.name, facts, genomeSource(datasets, view, mayRead), deps.tables);
+      const config = buildInitialPluginConfig(
+        plugin.name,
+        facts,
+        createGenomeSource(datasets, view, mayRead),
+        deps.tables,
+      );
       return sendVisualization(reply, plugin, { id: null, title: facts.record.name, config });
     }),
   );
 };
 
 /** Whether the dataset has content to visualise: it is finished, not purged and not linked on another node. */
-function isReadable({ state, purged, staysAt }: DatasetFacts): boolean {
+function isReadable({ state, purged, staysAt }: DatasetInfo): boolean {
   return (state === 'ok' || state === 'failed_metadata') && !purged && staysAt === undefined;
 }
 

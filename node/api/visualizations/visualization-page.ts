@@ -7,13 +7,13 @@ import { posix } from 'node:path';
 import type { FastifyReply } from 'fastify';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
+import { buildContentSecurityPolicy, CSP_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { closedSettings, needsNobody } from '../../data/visualizations/start.js';
-import { answerOf } from '../http/errors.js';
-import { type PluginAnswer, pluginFiles } from '../serializers/plugin.js';
+import { removeRemoteGenomeOption, usesHistoryGenome } from '../../data/visualizations/initial-config.js';
+import { toGalaxyErrorResponse } from '../http/errors.js';
+import { getPluginStaticPath, type VisualizationPluginResponse } from '../serializers/plugin.js';
 
-export interface Shown {
+export interface VisualizationPageData {
   title: string;
   /** Id of the saved visualisation, or null if it is unsaved. */
   id: string | null;
@@ -29,20 +29,24 @@ const DIRECTIVES = {
   'worker-src': "'self' blob:",
   'form-action': "'none'",
 };
-const OPEN = contentPolicy({ ...DIRECTIVES, 'connect-src': '* data: blob:' });
-const CLOSED = contentPolicy({ ...DIRECTIVES, 'connect-src': "'self' data: blob:" });
+const OPEN = buildContentSecurityPolicy({ ...DIRECTIVES, 'connect-src': '* data: blob:' });
+const CLOSED = buildContentSecurityPolicy({ ...DIRECTIVES, 'connect-src': "'self' data: blob:" });
 const SANITIZER = '<script src="/static/galaxy-node/sanitize.js"></script>';
 
 /** CSS selectors to hide, by plugin. The heatmap's "Cluster Data" button needs an R tool that is not bundled. */
 const HIDDEN: Readonly<Record<string, string>> = { heatmap: '#app .h-screen > button.absolute' };
 
-export function sendVisualization(reply: FastifyReply, plugin: PluginAnswer, shown: Shown): FastifyReply {
-  const isClosed = needsNobody(plugin.name, shown.config);
+export function sendVisualization(
+  reply: FastifyReply,
+  plugin: VisualizationPluginResponse,
+  shown: VisualizationPageData,
+): FastifyReply {
+  const isClosed = usesHistoryGenome(plugin.name, shown.config);
   const incoming = {
     root: '/',
     visualization_id: shown.id,
     visualization_name: plugin.name,
-    visualization_plugin: isClosed ? { ...plugin, settings: closedSettings(plugin.settings ?? []) } : plugin,
+    visualization_plugin: isClosed ? { ...plugin, settings: removeRemoteGenomeOption(plugin.settings ?? []) } : plugin,
     visualization_title: shown.title,
     visualization_config: shown.config,
   };
@@ -63,12 +67,15 @@ export function sendVisualization(reply: FastifyReply, plugin: PluginAnswer, sho
 }
 
 /** Runs `work` and renders domain errors as an HTML page, because a JSON error is unreadable in a frame. */
-export function inFrame(reply: FastifyReply, work: () => Promise<FastifyReply> | FastifyReply): Promise<FastifyReply> {
+export function withHtmlErrorPage(
+  reply: FastifyReply,
+  work: () => Promise<FastifyReply> | FastifyReply,
+): Promise<FastifyReply> {
   return Promise.resolve()
     .then(work)
     .catch((error: unknown) => {
       if (!isDomainError(error) || error.kind === 'moved') throw error;
-      const { status, body } = answerOf(error);
+      const { status, body } = toGalaxyErrorResponse(error);
       return sendProblem(reply, status, body.err_msg);
     });
 }
@@ -87,7 +94,7 @@ function sendProblem(reply: FastifyReply, status: number, message: string): Fast
  * Returns the URL of a plugin's file. The path is normalised, because some plugins refer to another plugin's script.
  */
 function fileOf(name: string, path: string): string {
-  return escapeHtml(posix.normalize(`/${pluginFiles(name)}/${path}`));
+  return escapeHtml(posix.normalize(`/${getPluginStaticPath(name)}/${path}`));
 }
 
 function send(
@@ -97,7 +104,7 @@ function send(
   body: string,
 ): FastifyReply {
   return reply
-    .header(POLICY_HEADER, isClosed ? CLOSED : OPEN)
+    .header(CSP_HEADER, isClosed ? CLOSED : OPEN)
     .header('x-frame-options', 'SAMEORIGIN')
     .header('cache-control', 'no-store')
     .type('text/html; charset=utf-8')

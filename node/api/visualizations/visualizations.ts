@@ -5,35 +5,35 @@ import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
-import { page } from '../../data/histories/query.js';
-import { referencesIn } from '../../data/sharing/references.js';
+import { applyOffsetAndLimit } from '../../data/histories/query.js';
+import { extractEmbeddedIds } from '../../data/sharing/references.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
-import { savedErrors } from '../../data/visualizations/saved.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { genomeBuilds } from '../datasets/genomes.js';
+import { savedVisualizationErrors } from '../../data/visualizations/saved.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { listGenomeBuildOptions } from '../datasets/genomes.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { selected, shownTo } from '../http/shown-lists.js';
-import { entityId, entityIdParam, flag, JSON_DEPTH_MAX, parse, whole } from '../http/validation.js';
-import { pluginAnswer } from '../serializers/plugin.js';
-import { savedDetails, savedSummary } from '../serializers/visualization.js';
-import { inFrame, sendVisualization } from './visualization-page.js';
+import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
+import { booleanParam, entityId, entityIdParam, integerParam, JSON_DEPTH_MAX, parse } from '../http/validation.js';
+import { serializeVisualizationPlugin } from '../serializers/plugin.js';
+import { savedVisualizationDetails, savedVisualizationSummary } from '../serializers/visualization.js';
+import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
 
 const listQuery = z.object({
-  deleted: flag.default(false),
-  show_own: flag.default(true),
-  show_published: flag.default(true),
-  show_shared: flag.default(false),
+  deleted: booleanParam.default(false),
+  show_own: booleanParam.default(true),
+  show_published: booleanParam.default(true),
+  show_shared: booleanParam.default(false),
   user_id: entityId.optional(),
   search: z.string().max(1000).nullish(),
   sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
-  sort_desc: flag.default(true),
-  limit: whole({ min: 1, max: 1000 }).default(100),
-  offset: whole({ min: 0, max: 1_000_000 }).default(0),
+  sort_desc: booleanParam.default(true),
+  limit: integerParam({ min: 1, max: 1000 }).default(100),
+  offset: integerParam({ min: 0, max: 1_000_000 }).default(0),
 });
 
-const title = z.string().overwrite(originalText).max(1024);
+const title = z.string().overwrite(unescapeActiveMarkup).max(1024);
 const build = z.string().max(255);
 /** Schema of a visualisation's config: an object, or a JSON string as some clients send it. */
 const config = z.union([z.record(z.string(), z.unknown()), z.string().max(1_000_000).transform(readObject)]);
@@ -42,13 +42,13 @@ const createBody = z.object({
   title: title.nullish(),
   dbkey: build.nullish(),
   slug: z.string().max(255).nullish(),
-  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
+  annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
   config: config.nullish(),
 });
 const updateBody = z.object({
   title: title.nullish(),
   dbkey: build.nullish(),
-  deleted: flag.nullish(),
+  deleted: booleanParam.nullish(),
   config: config.nullish(),
 });
 const importQuery = z.object({ import_id: entityId.nullish() });
@@ -57,7 +57,7 @@ const editBody = z.object({
   title,
   slug: z.string().max(255).nullish(),
   dbkey: build.nullish(),
-  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
+  annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
 });
 
 type Uses = 'visualizations' | 'savedVisualizations' | 'histories';
@@ -65,12 +65,12 @@ type Uses = 'visualizations' | 'savedVisualizations' | 'histories';
 export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVisualizations: saved, histories }) => {
   const pluginOf = (name: string) => {
     const plugin = visualizations.get(name);
-    return plugin && pluginAnswer(plugin, visualizations.logo(name));
+    return plugin && serializeVisualizationPlugin(plugin, visualizations.logo(name));
   };
 
   /**
    * Copies a readable visualisation into the caller's account and returns the new id.
-   * @throws the errors of `ShownThings.readable`
+   * @throws the errors of `ShareableItems.readable`
    */
   const copy = async (request: FastifyRequest, account: string, original: string): Promise<string> => {
     const { view, record } = await saved.shown.readable(request.caller, original);
@@ -86,20 +86,23 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
     // Reject references to the importer's private data: sharing the copy would expose any ids that the author planted.
     const own = requireAccount(request).view;
     const known = histories.items.visibleTo({ view, admin: false, request: request.id }, own);
-    for (const id of referencesIn(JSON.stringify(config))) {
+    for (const id of extractEmbeddedIds(JSON.stringify(config))) {
       const kinds = ['dataset', 'collection', 'job', 'history', 'workflow', 'page', 'visualization'] as const;
-      if (kinds.some((kind) => own.get(kind, id) && !known.get(kind, id))) throw savedErrors('names-private-data');
+      if (kinds.some((kind) => own.get(kind, id) && !known.get(kind, id)))
+        throw savedVisualizationErrors('names-private-data');
     }
     return (await saved.create(account, given, config)).record.id;
   };
 
   app.get('/api/visualizations', async (request, reply) => {
     const query = parse(listQuery, request.query);
-    const shown = await shownTo(request.caller, saved.shown, query);
+    const shown = await listVisibleShareables(request.caller, saved.shown, query);
     const all = shown.flatMap(({ view, ids }) => saved.list(view, ids).map((one) => ({ view, one })));
-    const found = selected(all, request.caller, query);
+    const found = filterAndSortShareables(all, request.caller, query);
     reply.header('total_matches', found.length);
-    return page(found, query.offset, query.limit).map(({ view, one }) => savedSummary(view, one));
+    return applyOffsetAndLimit(found, query.offset, query.limit).map(({ view, one }) =>
+      savedVisualizationSummary(view, one),
+    );
   });
 
   app.post('/api/visualizations', async (request) => {
@@ -124,7 +127,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
   app.get('/api/visualizations/:id', async (request) => {
     const { view, record } = await saved.shown.readable(request.caller, entityIdParam(request.params));
     const found = saved.get(view, record.id);
-    return savedDetails(view, found, pluginOf(found.record.type));
+    return savedVisualizationDetails(view, found, pluginOf(found.record.type));
   });
 
   app.put('/api/visualizations/:id', async (request, reply) => {
@@ -146,7 +149,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
   });
 
   const show = (request: FastifyRequest, reply: FastifyReply) =>
-    inFrame(reply, async () => {
+    withHtmlErrorPage(reply, async () => {
       const { view, record } = await saved.shown.readable(request.caller, parse(idQuery, request.query).id);
       const { revisions } = saved.get(view, record.id);
       const plugin = pluginOf(record.type);
@@ -192,7 +195,7 @@ function editForm({ record }: SavedVisualization, view: AccountView): object {
         type: 'select',
         optional: true,
         value: record.genomeBuild ?? '?',
-        options: genomeBuilds(view),
+        options: listGenomeBuildOptions(view),
         help: 'The genome build that this visualisation displays.',
       },
       { name: 'annotation', label: 'Annotation', type: 'text', optional: true, value: record.annotation ?? '' },

@@ -1,21 +1,21 @@
 /** Renders the server-side page for "Extract Workflow" in the history menu. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { formPage } from '../http/form-page.js';
-import type { ExtractionJob } from '../serializers/extraction.js';
+import { renderFormPage } from '../http/form-page.js';
+import type { WorkflowExtractionJob } from '../serializers/extraction.js';
 
-export interface ExtractionPage {
+export interface WorkflowExtractionPageData {
   history: { id: string; name: string };
-  jobs: readonly ExtractionJob[];
+  jobs: readonly WorkflowExtractionJob[];
   /** Whether `jobs` was truncated. */
   isCut: boolean;
   message?: string;
 }
 
-export function extractionPage({ history, jobs, isCut, message }: ExtractionPage): string {
+export function renderWorkflowExtractionPage({ history, jobs, isCut, message }: WorkflowExtractionPageData): string {
   const steps = jobs.filter(({ step_type: type }) => type === 'tool').map(toolRow);
   const inputs = jobs.filter(({ step_type: type }) => type !== 'tool').flatMap(inputRows);
   const list = (rows: string[], emptyText: string) => `<ul>${rows.join('\n') || `<li>${emptyText}</li>`}</ul>`;
-  return formPage(
+  return renderFormPage(
     'Extract a workflow',
     `${message === undefined ? '' : `<p role="alert">${escapeHtml(message)}</p>`}
 <p>Select the datasets in the history "${escapeHtml(history.name)}" to use as workflow inputs, and the tool runs to use as steps.</p>
@@ -30,7 +30,7 @@ ${isCut ? `<p>Only the first ${jobs.length} are shown.</p>` : ''}
   );
 }
 
-function toolRow(job: ExtractionJob): string {
+function toolRow(job: WorkflowExtractionJob): string {
   const {
     id,
     implicit_collection_jobs_id: mapped,
@@ -47,7 +47,7 @@ function toolRow(job: ExtractionJob): string {
   return `<li><label><input type="checkbox" name="${field}" value="${escapeHtml(value)}"${state}> ${escapeHtml(text)}</label></li>`;
 }
 
-function inputRows({ outputs = [], checked }: ExtractionJob): string[] {
+function inputRows({ outputs = [], checked }: WorkflowExtractionJob): string[] {
   return outputs.map(({ id, hid, name, history_content_type: type }) => {
     const field = type === 'dataset' ? 'hda_ids' : 'hdca_ids';
     const box = `<input type="checkbox" name="${field}" value="${escapeHtml(id)}"${checked ? ' checked' : ''}>`;
@@ -56,8 +56,8 @@ function inputRows({ outputs = [], checked }: ExtractionJob): string[] {
   });
 }
 
-export function extractedPage({ id, name }: { id: string; name: string }): string {
-  return formPage(
+export function renderWorkflowCreatedPage({ id, name }: { id: string; name: string }): string {
+  return renderFormPage(
     'Extract a workflow',
     `<p role="status">The workflow "${escapeHtml(name)}" was created.</p>
 <p><a target="_top" href="/workflows/edit?id=${escapeHtml(id)}">Edit it</a>,

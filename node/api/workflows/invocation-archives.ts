@@ -5,58 +5,77 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { historyMemberSteps } from '../../data/model-store/export.js';
-import { exportName, type InvocationFormat, type Wanted } from '../../data/model-store/exports.js';
-import { Crate } from '../../data/model-store/ro-crate.js';
-import { isWanted, runLines, thingsIn, workflowMembers } from '../../workflows/invocations/archive.js';
-import { describeRun } from '../../workflows/invocations/crate.js';
-import { attachment, closedSignal } from '../datasets/display.js';
-import { type ImportUses, storeBody, storeNamed } from '../histories/history-import.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
+import { type ExportRequest, encodeExportId, type InvocationFormat } from '../../data/model-store/exports.js';
+import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
+import {
+  buildInvocationExportData,
+  buildWorkflowArchiveMembers,
+  isIncludedInExport,
+  listInvocationItems,
+} from '../../workflows/invocations/archive.js';
+import { addRunToCrate } from '../../workflows/invocations/crate.js';
+import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
+import {
+  type HistoryImportDepKeys,
+  loadModelStoreFromBody,
+  modelStoreBodySchema,
+} from '../histories/history-import.js';
 import {
   ARCHIVE_FORMATS,
-  crateRoot,
-  datasetDescriber,
-  exportOptions,
-  prepared,
-  refuseWriting,
-  reserveExport,
-  sendStore,
-  storeChoices,
+  buildRoCrateRoot,
+  createDatasetDescriber,
+  exportOptionsSchema,
+  rejectFileSourceExport,
+  reserveExportSlot,
+  sendModelStore,
+  toExportOptions,
+  toPreparedDownload,
 } from '../histories/store-download.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { shareOf } from '../http/request-share.js';
-import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
-import { biocomputeObject } from '../serializers/biocompute.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { buildBioComputeObject } from '../serializers/biocompute.js';
 import { invocationDetails, invocationSummary } from '../serializers/invocation.js';
 
-export type InvocationArchiveUses =
+export type InvocationArchiveDepKeys =
   | ('invocations' | 'histories' | 'datasets' | 'collections' | 'datatypes')
   | ('toolbox' | 'clock' | 'siteUrl');
 
 const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfies Record<string, InvocationFormat>;
 
-const body = storeChoices.extend({
+const body = exportOptionsSchema.extend({
   model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip', 'bco.json']).nullish(),
 });
 
-const fromStoreBody = storeBody.extend({
+const fromStoreBody = modelStoreBodySchema.extend({
   history_id: entityId,
   view: z.enum(['collection', 'element']).nullish(),
-  step_details: flag.nullish(),
+  step_details: booleanParam.nullish(),
 });
 
-export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses | 'workflows'> = (app, deps) => {
+export const invocationArchiveRoutes: Routes<InvocationArchiveDepKeys | HistoryImportDepKeys | 'workflows'> = (
+  app,
+  deps,
+) => {
   const { invocations, histories, workflows } = deps;
 
   app.post('/api/invocations/from_store', async (request, reply) => {
     const caller = requireAccount(request);
     const input = parse(fromStoreBody, request.body);
     const history = await histories.target(caller.view, input.history_id);
-    const store = await storeNamed(deps, caller, input, closedSignal(reply), shareOf(request));
+    const store = await loadModelStoreFromBody(
+      deps,
+      caller,
+      input,
+      createDisconnectSignal(reply),
+      getCallerFairShare(request),
+    );
     const imported = await invocations.importStore(caller.account, history.id, store, {
-      ...{ node: deps.identity.peerId, discarded: input.discarded_data ?? undefined },
+      node: deps.identity.peerId,
+      discarded: input.discarded_data ?? undefined,
       keep: (view, definition) => workflows.kept(view, definition),
     });
     return imported.map(({ id }) => {
@@ -72,12 +91,14 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
     const { record } = invocations.get(view, entityIdParam(request.params, 'invocation'));
     const input = parse(body, request.body ?? {});
     const format = FORMATS[input.model_store_format ?? 'tar.gz'];
-    return prepared(exportName({ of: 'invocation', invocation: record.id, format, ...exportOptions(input) }));
+    return toPreparedDownload(
+      encodeExportId({ of: 'invocation', invocation: record.id, format, ...toExportOptions(input) }),
+    );
   });
 
   app.post('/api/invocations/:invocation/write_store', async (request) => {
     invocations.get(requireAccount(request).view, entityIdParam(request.params, 'invocation'));
-    return refuseWriting(request.body);
+    return rejectFileSourceExport(request.body);
   });
 };
 
@@ -85,49 +106,51 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
  * Sends an invocation export in the requested format.
  * @throws `invocations/not-found`
  */
-export async function sendInvocation(
-  deps: Pick<ApiDeps, InvocationArchiveUses>,
+export async function sendInvocationExport(
+  deps: Pick<ApiDeps, InvocationArchiveDepKeys>,
   reply: FastifyReply,
   view: AccountView,
-  wanted: Wanted & { of: 'invocation' },
+  wanted: ExportRequest & { of: 'invocation' },
 ): Promise<unknown> {
   const { invocations, histories, datasets, collections, toolbox } = deps;
   const invocation = invocations.get(view, wanted.invocation);
   const { definition, record } = invocation;
   const { format } = wanted;
   if (format === 'bco.json') {
-    reply.type('application/json').header('content-disposition', attachment(`${definition.name}.bco.json`));
-    return reply.send(biocomputeObject(invocation, { ...deps, site: deps.siteUrl() }));
+    reply
+      .type('application/json')
+      .header('content-disposition', formatContentDisposition(`${definition.name}.bco.json`));
+    return reply.send(buildBioComputeObject(invocation, { ...deps, site: deps.siteUrl() }));
   }
-  await reserveExport(reply, view, record.history);
+  await reserveExportSlot(reply, view, record.history);
   const withFiles = new Set<string>();
-  const items = thingsIn(invocation).flatMap((ref) => {
+  const items = listInvocationItems(invocation).flatMap((ref) => {
     if (view.get(ref.kind, ref.id) === undefined) return [];
     const item = ref.kind === 'dataset' ? datasets.get(view, ref.id) : collections.get(view, ref.id);
-    if (isWanted(item, ref, wanted)) withFiles.add(item.id);
+    if (isIncludedInExport(item, ref, wanted)) withFiles.add(item.id);
     return [item];
   });
   items.sort((a, b) => a.hid - b.hid);
   const options = { ...wanted, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
-  const dataMembers = await new Slices('exporting an invocation').run(
-    historyMemberSteps(view, history, items, facts, options, runLines(invocation)),
+  const dataMembers = await new EventLoopYielder('exporting an invocation').run(
+    buildHistoryArchiveMembers(view, history, items, facts, options, buildInvocationExportData(invocation)),
   );
-  const [workflow, format2] = workflowMembers(invocation);
+  const [workflow, format2] = buildWorkflowArchiveMembers(invocation);
   const members = [...dataMembers, format2];
   if (format !== 'zip') {
-    return sendStore(deps, reply, view, { name: definition.name, format, members: [...members, workflow] });
+    return sendModelStore(deps, reply, view, { name: definition.name, format, members: [...members, workflow] });
   }
   const { license } = definition.rest;
-  const root = crateRoot(deps, view, {
+  const root = buildRoCrateRoot(deps, view, {
     name: `Run of ${definition.name}`,
     description:
       definition.annotation || `A run of the Galaxy workflow "${definition.name}", with its inputs and outputs`,
     license: typeof license === 'string' ? license : undefined,
   });
-  const crate = new Crate(root, members, datasetDescriber(deps, view));
-  describeRun(crate, invocation, { workflow, toolbox });
+  const crate = new RoCrateBuilder(root, members, createDatasetDescriber(deps, view));
+  addRunToCrate(crate, invocation, { workflow, toolbox });
   const all = [crate.member(), workflow, ...members];
-  return sendStore(deps, reply, view, { name: definition.name, format, members: all });
+  return sendModelStore(deps, reply, view, { name: definition.name, format, members: all });
 }

@@ -1,6 +1,6 @@
 /** Route that e-mails a user's error report about a workflow invocation to the administrator. */
 import { z } from 'zod';
-import { invocationReport } from '../../workflows/invocations/error-report.js';
+import { buildInvocationErrorReport } from '../../workflows/invocations/error-report.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
@@ -18,7 +18,7 @@ export const invocationReportRoutes: Routes<'invocations' | 'options' | 'mail' |
     const { message } = parse(body, request.body ?? {});
     const to = options['mail.reportsTo'];
     if (!mail.isOn || to === null) throw invocationErrors('no-reports');
-    const report = invocationReport(invocation, { message: message ?? '', url: siteUrl() });
+    const report = buildInvocationErrorReport(invocation, { message: message ?? '', url: siteUrl() });
     const replyTo = view.get('account', view.account)?.email;
     const until = clock.now() + REPORT_LIFETIME_MS;
     await mail.send({ id: `report-${invocation.record.id}`, to, until, ...(replyTo ? { replyTo } : {}), ...report });

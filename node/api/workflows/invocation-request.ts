@@ -2,36 +2,36 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import { checkJsonValue } from '../../../protocol/runtime/input/json.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { toolContext } from '../../jobs/submit/tool-context.js';
-import { checkShape } from '../../jobs/upload/plan.js';
-import { readReferences } from '../../toolbox/parameters/data-reference.js';
-import { installHint } from '../../toolbox/shed/names.js';
-import { toolAddress } from '../../toolbox/tool-address.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { checkUploadCollectionShape } from '../../jobs/upload/plan.js';
+import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';
+import { buildToolInstallHint } from '../../toolbox/shed/names.js';
+import { parseShedToolId } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
-import { withDefaultData } from '../../workflows/invocations/default-data.js';
+import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
+import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
-import { type RequestedRun, requestedRuns } from '../../workflows/invocations/request.js';
-import { checkParameters } from '../../workflows/invocations/said-parameters.js';
-import { toolOf } from '../../workflows/invocations/step-run.js';
-import { wantsTidying } from '../../workflows/invocations/tidying.js';
+import { expandInvocationRequest, type RequestedRun } from '../../workflows/invocations/request.js';
+import { findStepTool } from '../../workflows/invocations/step-run.js';
+import { validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
 import { isDataDefault } from '../../workflows/step-defaults.js';
-import { definitionOf, draftsOfVersion } from '../../workflows/versions.js';
+import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../workflows/versions.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { seekTools, toolsIn } from '../http/seek-tools.js';
-import { entityId, flag, jsonText, parse } from '../http/validation.js';
-import { planTargets } from '../uploads/fetch-request.js';
-import { type RemoteThing, remoteThing, targetsOf } from '../uploads/landing-files.js';
-import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
+import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
+import { acceptJsonString, booleanParam, entityId, parse } from '../http/validation.js';
+import { planFetchTargets } from '../uploads/fetch-request.js';
+import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
+import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 
-const object = jsonText(z.record(z.string(), z.json()).nullable());
+const object = acceptJsonString(z.record(z.string(), z.json()).nullable());
 
 const body = z.object({
   inputs: object.optional(),
@@ -39,17 +39,17 @@ const body = z.object({
   ds_map: object.optional(),
   parameters: object.optional(),
   step_parameters: object.optional(),
-  parameters_normalized: flag.nullish(),
+  parameters_normalized: booleanParam.nullish(),
   history: z.string().max(1024).nullish(),
   history_id: z.string().max(64).nullish(),
   new_history_name: z.string().max(1024).nullish(),
   replacement_params: object.optional(),
-  use_cached_job: flag.nullish(),
-  batch: flag.nullish(),
-  require_exact_tool_versions: flag.nullish(),
-  allow_tool_state_corrections: flag.nullish(),
+  use_cached_job: booleanParam.nullish(),
+  batch: booleanParam.nullish(),
+  require_exact_tool_versions: booleanParam.nullish(),
+  allow_tool_state_corrections: booleanParam.nullish(),
   no_add_to_history: z.unknown().optional(),
-  instance: flag.nullish(),
+  instance: booleanParam.nullish(),
   version: z.coerce.number().int().nonnegative().nullish(),
   scheduler: z.string().max(255).nullish(),
   effective_outputs: z.unknown().optional(),
@@ -57,24 +57,24 @@ const body = z.object({
 });
 type Body = z.output<typeof body>;
 
-export type RequestUses =
-  | UploadUses
+export type InvocationRequestDepKeys =
+  | UploadDepKeys
   | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
   | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds');
 
-export interface AskedInvocations {
+export interface PreparedInvocations {
   invocations: NewInvocation[];
   /** Log entries that must be written to the caller's account before the invocations. */
-  drafts: Draft[];
+  drafts: DraftEntry[];
   isBatch: boolean;
 }
 
 /** Validates a run request and prepares its invocations. Creates histories and input data, but not the invocations. */
-export async function askedInvocations(
-  deps: Pick<ApiDeps, RequestUses>,
+export async function prepareInvocations(
+  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   request: FastifyRequest,
   id: string,
-): Promise<AskedInvocations> {
+): Promise<PreparedInvocations> {
   const caller = requireAccount(request);
   const payload = parse(body, request.body);
   const { view, record } = await deps.workflows.readable(request.caller, id);
@@ -82,8 +82,8 @@ export async function askedInvocations(
   const isVersion = payload.version == null && versions.some((one) => one.id === id);
   const version = isVersion ? id : versions.at(payload.version ?? -1)?.id;
   if (version === undefined) throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
-  const definition = definitionOf(view, version);
-  await seekTools(deps, request, toolsIn(definition));
+  const definition = loadWorkflowDefinition(view, version);
+  await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
   const runs = runsIn(payload, definition);
   if (!payload.batch && runs.length !== 1) {
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
@@ -92,15 +92,15 @@ export async function askedInvocations(
   const replacements = replacementsIn(payload);
   const isTold = wantsNotice(payload);
   // Validate all runs before creating anything for any of them.
-  const context = toolContext(caller.view, '', deps);
+  const context = createToolContext(caller.view, '', deps);
   for (const run of runs) {
     await checkDataInputs(deps, caller, definition, run);
-    checkParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
+    validateWorkflowParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
       inputs: run.inputs,
       isCorrected: payload.allow_tool_state_corrections ?? false,
     });
   }
-  const complete = runs.map((run) => withDefaultData(definition, run));
+  const complete = runs.map((run) => applyDefaultInputData(definition, run));
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
   for (const run of complete) {
@@ -110,14 +110,14 @@ export async function askedInvocations(
       history,
       replacements,
       // When running another user's workflow, the caller stores a copy of that version.
-      version: view.account === caller.account ? version : derivedId(caller.account, version),
+      version: view.account === caller.account ? version : deriveEntityId(caller.account, version),
       ...(await resolveRunData(deps, request, definition, run, {
         history,
         isCopied: !('no_add_to_history' in (request.body as object)),
       })),
       useCached: payload.use_cached_job ?? false,
       isCorrected: payload.allow_tool_state_corrections ?? false,
-      isTidy: wantsTidying(definition),
+      isTidy: shouldDeleteIntermediates(definition),
       isTold,
     };
     const needs = await deps.workflowNeeds?.pin(caller.view, definition, invocation);
@@ -146,7 +146,7 @@ function runsIn(payload: Body, definition: WorkflowDefinition): RequestedRun[] {
       reason: `"${payload.scheduler}" is unknown`,
     });
   }
-  return requestedRuns(definition, {
+  return expandInvocationRequest(definition, {
     inputs: (payload.inputs ?? payload.ds_map ?? {}) as JsonObject,
     inputsBy: payload.inputs_by || undefined,
     parameters: (payload.parameters ?? payload.step_parameters ?? {}) as JsonObject,
@@ -196,8 +196,8 @@ function requireTools(
     for (const { tool, subworkflow } of steps) {
       if (subworkflow) visit(subworkflow);
       if (tool === undefined) continue;
-      const found = toolOf(toolbox, view, tool);
-      const address = isExact ? toolAddress(tool.id) : undefined;
+      const found = findStepTool(toolbox, view, tool);
+      const address = isExact ? parseShedToolId(tool.id) : undefined;
       const isOther = address !== undefined && found?.version !== (tool.version || address.version);
       if (found === undefined || isOther)
         missing.set(isExact ? `${tool.id} (version ${tool.version})` : tool.id, tool.id);
@@ -206,7 +206,7 @@ function requireTools(
   visit(definition);
   if (missing.size === 0) return;
   const tools = [...missing.keys()].join(', ');
-  throw invocationErrors('tools-missing', { tools, install: installHint(missing.values()) });
+  throw invocationErrors('tools-missing', { tools, install: buildToolInstallHint(missing.values()) });
 }
 
 async function historyFor(
@@ -224,7 +224,7 @@ async function historyFor(
   const existing = id || (history?.startsWith('hist_id=') ? history.slice('hist_id='.length) : undefined);
   if (existing) return (await histories.target(view, parse(entityId, existing))).id;
   const names = chosen.flatMap((value) => {
-    const read = readReferences(value);
+    const read = parseDataReferences(value);
     const [first] = 'references' in read ? read.references : [];
     return first ? (view.get(first.src === 'hdca' ? 'collection' : 'dataset', first.id)?.name ?? []) : [];
   });
@@ -251,7 +251,7 @@ async function checkDataInputs(
       throw apiErrors('bad-parameter', { parameter, reason: 'requires a collection, but a file was given' });
     }
     if (remote || libraryDataset(value) !== undefined) continue;
-    const read = readReferences(value);
+    const read = parseDataReferences(value);
     if ('wrong' in read)
       throw apiErrors('bad-parameter', { parameter, reason: `cannot be read: ${read.wrong.replace(/\.$/, '')}` });
     if (read.references.length > 1) throw apiErrors('bad-parameter', { parameter, reason: 'accepts only one dataset' });
@@ -285,12 +285,12 @@ function wrongKind(
 
 /** Validates the URLs and datatypes of remote inputs before anything is fetched. */
 async function checkRemoteData(
-  deps: Pick<ApiDeps, RequestUses>,
+  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   caller: ReturnType<typeof requireAccount>,
   runs: readonly RequestedRun[],
 ): Promise<void> {
   // Share one size budget across all runs, because a batch repeats the workflow's default data for each.
-  const budget = new Budget('request', 'The data to fetch');
+  const budget = new InputBudget('request', 'The data to fetch');
   for (const { inputs, parameters } of runs) {
     for (const value of [inputs, ...Object.values(parameters)].flatMap(Object.values)) {
       const remote = remoteInput(value);
@@ -303,7 +303,7 @@ async function checkRemoteData(
 
 /** Resolves a run's inputs and parameters, copying or fetching their data into the target history. */
 async function resolveRunData(
-  deps: Pick<ApiDeps, RequestUses>,
+  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   request: FastifyRequest,
   { steps }: WorkflowDefinition,
   run: RequestedRun,
@@ -330,7 +330,7 @@ async function resolveRunData(
 
 /** Resolves one data input. As in Galaxy, data from another history is copied into the invocation's history. */
 async function resolveDataInput(
-  deps: Pick<ApiDeps, RequestUses>,
+  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   request: FastifyRequest,
   value: JsonValue,
   { history, isCopied }: { history: string; isCopied: boolean },
@@ -345,7 +345,7 @@ async function resolveDataInput(
     const [copy] = await libraries.copyDatasets(caller, found, [found.dataset], history);
     return { kind: 'dataset', id: copy?.id ?? '' };
   }
-  const read = readReferences(value);
+  const read = parseDataReferences(value);
   const [named] = 'references' in read ? read.references : [];
   if (named === undefined) return { kind: 'value', value: null };
   const id = parse(entityId, named.id);
@@ -365,29 +365,29 @@ async function resolveDataInput(
 }
 
 /** Parses an input given by URL (`src: url` or CWL-style `class: File`). Returns undefined for other inputs. */
-function remoteInput(value: JsonValue): RemoteThing | undefined {
+function remoteInput(value: JsonValue): UrlDataInput | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-  if (value.src === 'url') return parse(remoteThing, { to_posix_lines: true, ...value, class: 'File' });
-  return value.src === undefined && isDataDefault(value) ? parse(remoteThing, value) : undefined;
+  if (value.src === 'url') return parse(urlDataInputSchema, { to_posix_lines: true, ...value, class: 'File' });
+  return value.src === undefined && isDataDefault(value) ? parse(urlDataInputSchema, value) : undefined;
 }
 
 async function plannedFetch(
-  deps: Pick<ApiDeps, RequestUses>,
+  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   caller: ReturnType<typeof requireAccount>,
-  remote: RemoteThing,
+  remote: UrlDataInput,
 ) {
-  const { items: planned, collections } = planTargets({ targets: targetsOf([remote]) });
-  const items = await resolveItems(deps, caller, planned, {}, new Map());
-  for (const { name, collectionType } of collections) checkShape(name, collectionType, items);
+  const { items: planned, collections } = planFetchTargets({ targets: toFetchTargets([remote]) });
+  const items = await resolveUploadItems(deps, caller, planned, {}, new Map());
+  for (const { name, collectionType } of collections) checkUploadCollectionShape(name, collectionType, items);
   return { items, collections };
 }
 
 /** Starts an upload job for an input given by URL. Steps that use the input wait for that job. */
 async function startFetch(
-  deps: Pick<ApiDeps, RequestUses>,
+  deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   caller: ReturnType<typeof requireAccount>,
   history: string,
-  remote: RemoteThing,
+  remote: UrlDataInput,
 ): Promise<InvocationInput> {
   const { items, collections } = await plannedFetch(deps, caller, remote);
   const upload = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, new Map());
@@ -406,8 +406,11 @@ function foreignVersion(
   version: string,
   workflow: string,
   definition: WorkflowDefinition,
-): Draft[] {
-  const id = derivedId(caller.account, version);
+): DraftEntry[] {
+  const id = deriveEntityId(caller.account, version);
   if (view.account === caller.account || caller.view.get('workflowVersion', id)) return [];
-  return draftsOfVersion({ id, workflow, createdAt: view.get('workflowVersion', version)?.createdAt ?? 0 }, definition);
+  return buildWorkflowVersionDrafts(
+    { id, workflow, createdAt: view.get('workflowVersion', version)?.createdAt ?? 0 },
+    definition,
+  );
 }

@@ -1,39 +1,39 @@
 /** /api/invocations, and the same below /api/workflows/{id}, where older clients look for it. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { type AccountView, type InvocationRecord, lastChange } from '../../../protocol/account/records.js';
-import type { Sought } from '../../accounts/homed-accounts.js';
-import { page } from '../../data/histories/query.js';
+import { type AccountView, getLastChangeTime, type InvocationRecord } from '../../../protocol/account/records.js';
+import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
+import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import {
+  deriveInvocationStepId,
+  flattenInvocations,
+  getAllInvocationJobs,
+  getExistingStepJobs,
+  getUnfinishedInvocationJobs,
   type Invocation,
-  jobsIn,
-  jobsWithin,
-  openJobs,
-  stepId,
-  withInner,
 } from '../../workflows/invocations/progress.js';
-import { reportOf } from '../../workflows/invocations/report.js';
-import { newestVersions } from '../../workflows/versions.js';
-import { requireAccount, requireCaller, requireSomebody } from '../http/auth.js';
+import { buildInvocationReport } from '../../workflows/invocations/report.js';
+import { getLatestVersionIds } from '../../workflows/versions.js';
+import { requireAccount, requireAccountOrMasterKey, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, entityIdParam, flag, parse, whole } from '../http/validation.js';
-import { biocomputeObject } from '../serializers/biocompute.js';
+import { booleanParam, entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { buildBioComputeObject } from '../serializers/biocompute.js';
 import {
+  buildInvocationRerunRequest,
   invocationDetails,
-  invocationJobs,
-  invocationRequest,
   invocationStep,
   invocationSummary,
-  stepJobs,
-  stepsByJob,
+  serializeStepsPerJob,
+  summarizeInvocationJobs,
+  summarizeStepJobs,
 } from '../serializers/invocation.js';
 import { jobMetrics } from '../serializers/job.js';
-import { galaxyTime } from '../serializers/time.js';
-import { viewsAsked } from '../users/users.js';
-import { askedInvocations, type RequestUses } from './invocation-request.js';
+import { formatGalaxyTime } from '../serializers/time.js';
+import { iterateVisibleAccountViews } from '../users/users.js';
+import { type InvocationRequestDepKeys, prepareInvocations } from './invocation-request.js';
 
 const listQuery = z.object({
   workflow_id: entityId.nullish(),
@@ -41,30 +41,30 @@ const listQuery = z.object({
   job_id: entityId.nullish(),
   user_id: entityId.nullish(),
   sort_by: z.enum(['create_time', 'update_time', 'None']).nullish(),
-  sort_desc: flag.nullish(),
-  include_terminal: flag.nullish(),
-  include_nested_invocations: flag.nullish(),
-  limit: whole({ min: 1, max: 1000 }).nullish(),
-  offset: whole({ min: 0, max: 1_000_000 }).nullish(),
+  sort_desc: booleanParam.nullish(),
+  include_terminal: booleanParam.nullish(),
+  include_nested_invocations: booleanParam.nullish(),
+  limit: integerParam({ min: 1, max: 1000 }).nullish(),
+  offset: integerParam({ min: 0, max: 1_000_000 }).nullish(),
   view: z.enum(['collection', 'element']).nullish(),
-  step_details: flag.nullish(),
+  step_details: booleanParam.nullish(),
 });
 type ListQuery = z.output<typeof listQuery>;
 const showQuery = z.object({
-  step_details: flag.nullish(),
-  legacy_job_state: flag.nullish(),
+  step_details: booleanParam.nullish(),
+  legacy_job_state: booleanParam.nullish(),
   view: z.enum(['collection', 'element']).nullish(),
 });
-const reviewBody = z.object({ action: flag });
+const reviewBody = z.object({ action: booleanParam });
 
-type Uses = RequestUses | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl' | 'scheduler';
+type Uses = InvocationRequestDepKeys | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl' | 'scheduler';
 
 export const invocationRoutes: Routes<Uses> = (app, deps) => {
   const { invocations, jobs, histories, accounts } = deps;
   /** Loads the invocation in the request path, if the caller may access it. */
   const found = async (request: FastifyRequest): Promise<Invocation> => {
     const id = entityIdParam(request.params, 'invocation');
-    const view = await histories.items.invocationHolder(requireCaller(request), id);
+    const view = await histories.items.invocationHolder(requireAuthenticated(request), id);
     if (view === undefined) throw invocationErrors('not-found', { what: 'invocation', id });
     return invocations.get(view, id);
   };
@@ -72,13 +72,13 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/invocations', async (request, reply) => {
     const query = parse(listQuery, request.query);
     // Allow anonymous accounts, because the client makes this request for every job that it displays.
-    const { total, answers } = await list(deps, requireSomebody(request), query);
+    const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query);
     reply.header('total_matches', total);
     return answers;
   });
 
   app.get('/api/invocations/steps/:step', async (request) => {
-    const { view: own, admin } = requireCaller(request);
+    const { view: own, admin } = requireAuthenticated(request);
     const id = entityIdParam(request.params, 'step');
     const within = (view: AccountView) => stepNamed(deps, view, invocations.list(view, { nested: true }), id);
     const step = own && within(own);
@@ -96,7 +96,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     app.post(`/api/workflows/:workflow/${segment}`, async (request) => {
       const caller = requireAccount(request);
       const { workflow } = request.params as { workflow: string };
-      const { drafts, invocations: wanted, isBatch } = await askedInvocations(deps, request, workflow);
+      const { drafts, invocations: wanted, isBatch } = await prepareInvocations(deps, request, workflow);
       const records = await invocations.create(caller.account, wanted, drafts);
       const answers = records.map((record) =>
         invocationDetails(invocations.get(caller.view, record.id), jobs, { isNew: true }),
@@ -108,7 +108,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
       const { workflow } = request.params as { workflow: string };
       const { record } = await deps.workflows.readable(request.caller, workflow);
       const query = { ...parse(listQuery, request.query), workflow_id: record.id };
-      const { total, answers } = await list(deps, requireCaller(request), query);
+      const { total, answers } = await list(deps, requireAuthenticated(request), query);
       reply.header('total_matches', total);
       return answers;
     });
@@ -126,7 +126,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
         ...invocationDetails(invocation, jobs, { withJobs: withJobs ?? false }),
         ...(waiting.length > 0 && { waiting }),
       };
-      return isByJob ? { ...details, steps: stepsByJob(invocation, jobs, withJobs ?? false) } : details;
+      return isByJob ? { ...details, steps: serializeStepsPerJob(invocation, jobs, withJobs ?? false) } : details;
     });
 
     app.delete(one, async (request) => {
@@ -135,8 +135,8 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
       return invocationDetails(invocations.get(view, record.id), jobs);
     });
 
-    app.get(`${one}/jobs_summary`, async (request) => invocationJobs(await found(request), jobs));
-    app.get(`${one}/step_jobs_summary`, async (request) => stepJobs(await found(request), jobs));
+    app.get(`${one}/jobs_summary`, async (request) => summarizeInvocationJobs(await found(request), jobs));
+    app.get(`${one}/step_jobs_summary`, async (request) => summarizeStepJobs(await found(request), jobs));
 
     app.get(`${one}/report`, async (request) => report(await found(request)));
 
@@ -157,7 +157,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
       const { view, record, definition } = await found(request);
       const { action } = parse(reviewBody, request.body);
       const id = entityIdParam(request.params, 'step');
-      const index = definition.steps.findIndex((_, step) => stepId(record.id, step) === id);
+      const index = definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
       if (index < 0) throw apiErrors('not-found', { what: 'step of this invocation', id });
       await invocations.review(view.account, record.id, index, action);
       return invocationStep(invocations.get(view, record.id), index, jobs);
@@ -165,28 +165,28 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
   }
 
   app.get('/api/invocations/:invocation/biocompute', async (request) =>
-    biocomputeObject(await found(request), { ...deps, site: deps.siteUrl() }),
+    buildBioComputeObject(await found(request), { ...deps, site: deps.siteUrl() }),
   );
 
-  app.get('/api/invocations/:invocation/request', async (request) => invocationRequest(await found(request)));
+  app.get('/api/invocations/:invocation/request', async (request) => buildInvocationRerunRequest(await found(request)));
 
   app.get('/api/invocations/:invocation/completion', async (request) => {
     const invocation = await found(request);
     const { ended } = invocation.record;
-    const all = withInner(invocation);
-    if (!ended || all.some((one) => openJobs(one).length > 0)) return null;
-    const ends = jobsWithin(invocation).map((id) => invocation.view.get('job', id)?.outcome?.endedAt ?? 0);
+    const all = flattenInvocations(invocation);
+    if (!ended || all.some((one) => getUnfinishedInvocationJobs(one).length > 0)) return null;
+    const ends = getAllInvocationJobs(invocation).map((id) => invocation.view.get('job', id)?.outcome?.endedAt ?? 0);
     return {
-      completion_time: galaxyTime(ends.reduce((last, end) => Math.max(last, end), ended.endedAt)),
-      job_state_summary: invocationJobs(invocation, jobs).states,
+      completion_time: formatGalaxyTime(ends.reduce((last, end) => Math.max(last, end), ended.endedAt)),
+      job_state_summary: summarizeInvocationJobs(invocation, jobs).states,
       hooks_executed: [],
     };
   });
 
   app.get('/api/invocations/:invocation/metrics', async (request) =>
-    withInner(await found(request)).flatMap((one) =>
+    flattenInvocations(await found(request)).flatMap((one) =>
       one.definition.steps.flatMap((step, index) =>
-        jobsIn(one, index).flatMap((id) => {
+        getExistingStepJobs(one, index).flatMap((id) => {
           const job = one.view.get('job', id);
           if (job === undefined) return [];
           const place = { job_id: id, tool_id: job.tool, step_index: index, step_label: step.label ?? null };
@@ -199,9 +199,9 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
 
 /** The steps, including those of subworkflows, that wait for something other than their inputs and a slot. */
 function waitingSteps({ scheduler, jobs }: Pick<ApiDeps, 'scheduler' | 'jobs'>, invocation: Invocation) {
-  return withInner(invocation).flatMap((one) =>
+  return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index) => {
-      const held = jobsIn(one, index)
+      const held = getExistingStepJobs(one, index)
         .map((job) => jobs.local(job))
         .find((local) => local?.state === 'waiting' && local.notice);
       const reason = scheduler?.whyWaiting(one.record.id, index) ?? held?.reason;
@@ -222,7 +222,7 @@ function stepNamed(
 ) {
   for (const record of among) {
     const invocation = invocations.get(view, record.id);
-    const index = invocation.definition.steps.findIndex((_, step) => stepId(record.id, step) === id);
+    const index = invocation.definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
     const step = index < 0 ? undefined : invocationStep(invocation, index, jobs);
     if (step) return step;
   }
@@ -234,22 +234,25 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   const { user_id: user, include_nested_invocations: nested } = query;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const all: { view: AccountView; record: InvocationRecord }[] = [];
-  const filter: Sought = {
+  const filter: AccountScanFilter = {
     ownerOf: query.job_id || query.history_id,
     has: (tally) => (query.include_terminal === false ? tally.openInvocations : tally.invocations) > 0,
   };
-  for await (const view of viewsAsked(accounts, caller, user, filter)) {
+  for await (const view of iterateVisibleAccountViews(accounts, caller, user, filter)) {
     const fits = createFilter(invocations, view, query);
     for (const record of invocations.list(view, { nested: nested ?? true }))
       if (fits(record)) all.push({ view, record });
   }
   const isSorted = query.sort_by === 'create_time' || query.sort_by === 'update_time';
-  const at = (record: InvocationRecord) => (query.sort_by === 'update_time' ? lastChange(record) : record.createdAt);
+  const at = (record: InvocationRecord) =>
+    query.sort_by === 'update_time' ? getLastChangeTime(record) : record.createdAt;
   all.sort((a, b) => at(b.record) - at(a.record) || (a.record.id < b.record.id ? 1 : -1));
   // As in Galaxy, the default is newest first, but an explicit `sort_by` is ascending unless `sort_desc` is set.
   if (isSorted && !query.sort_desc) all.reverse();
-  const shown = page(all, query.offset ?? undefined, query.limit ?? undefined);
-  const newestIn = new Map([...new Set(shown.map(({ view }) => view))].map((view) => [view, newestVersions(view)]));
+  const shown = applyOffsetAndLimit(all, query.offset ?? undefined, query.limit ?? undefined);
+  const newestIn = new Map(
+    [...new Set(shown.map(({ view }) => view))].map((view) => [view, getLatestVersionIds(view)]),
+  );
   const answers = shown.map(({ view, record }) => {
     const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map() };
     return query.view === 'element' || query.step_details
@@ -274,14 +277,14 @@ function createFilter(
     // An invocation's jobs are in its history and are created after it, so other jobs can be ruled out cheaply.
     if (job === undefined || job.history !== record.history || job.createdAt < record.createdAt) return false;
     const invocation = invocations.get(view, record.id);
-    return invocation.definition.steps.some((_, index) => jobsIn(invocation, index).includes(job.id));
+    return invocation.definition.steps.some((_, index) => getExistingStepJobs(invocation, index).includes(job.id));
   };
 }
 
 function report(invocation: Invocation) {
   const { view, record, definition } = invocation;
   const name = view.get('workflow', record.workflow)?.name ?? definition.name;
-  const markdown = reportOf(invocation);
+  const markdown = buildInvocationReport(invocation);
   return {
     id: record.workflow,
     model_class: 'Report',
@@ -298,6 +301,6 @@ function report(invocation: Invocation) {
     jobs: {},
     errors: [],
     generate_version: GALAXY_VERSION.major,
-    generate_time: galaxyTime(lastChange(record)),
+    generate_time: formatGalaxyTime(getLastChangeTime(record)),
   };
 }

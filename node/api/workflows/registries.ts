@@ -1,19 +1,25 @@
 /** /api/trs_consume and /api/trs_search query registries of workflows. Importing is in workflow-imports.ts. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { registered, registryOf, searchUrl, toolUrl, versionUrl } from '../../workflows/registries.js';
-import { closedSignal } from '../datasets/display.js';
+import {
+  buildTrsSearchUrl,
+  buildTrsToolUrl,
+  buildTrsVersionUrl,
+  getWorkflowRegistry,
+  trsToolVersionsSchema,
+} from '../../workflows/registries.js';
+import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { jsonField } from '../http/form-body.js';
-import { shareOf } from '../http/request-share.js';
-import { flag, parse } from '../http/validation.js';
-import { textAt } from './workflow-imports.js';
+import { parseJsonField } from '../http/form-body.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { booleanParam, parse } from '../http/validation.js';
+import { fetchWorkflowText } from './workflow-imports.js';
 
 const search = z.object({ trs_server: z.string().max(255), query: z.string().max(1000).default('') });
 const place = z.object({ server: z.string().max(255), tool: z.string().max(2000) });
 
-export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
+export const workflowRegistryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
   const known = () => deps.options['workflows.registries'];
 
   app.get('/api/trs_consume/servers', async () =>
@@ -21,23 +27,26 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
   );
 
   const fetchJson = async (url: string, reply: FastifyReply) => {
-    await shareOf(reply.request).reserve('document');
-    const text = await textAt(deps, url, closedSignal(reply), 'trs_server');
-    await shareOf(reply.request).turn();
-    return jsonField(text, 'The registry’s response');
+    await getCallerFairShare(reply.request).reserve('document');
+    const text = await fetchWorkflowText(deps, url, createDisconnectSignal(reply), 'trs_server');
+    await getCallerFairShare(reply.request).turn();
+    return parseJsonField(text, 'The registry’s response');
   };
   const namedTool = (request: FastifyRequest) => {
     requireAccount(request);
     const { server, tool } = parse(place, request.params);
-    const { tool_id_b64_encoded: isCoded } = parse(z.object({ tool_id_b64_encoded: flag.nullish() }), request.query);
+    const { tool_id_b64_encoded: isCoded } = parse(
+      z.object({ tool_id_b64_encoded: booleanParam.nullish() }),
+      request.query,
+    );
     return {
-      api: registryOf(known(), server).api,
+      api: getWorkflowRegistry(known(), server).api,
       tool: isCoded ? Buffer.from(tool, 'base64').toString('utf8') : tool,
     };
   };
   const describeTool = async (request: FastifyRequest, reply: FastifyReply) => {
     const { api, tool } = namedTool(request);
-    return parse(registered, await fetchJson(toolUrl({ api }, tool), reply));
+    return parse(trsToolVersionsSchema, await fetchJson(buildTrsToolUrl({ api }, tool), reply));
   };
 
   app.get('/api/trs_consume/:server/tools/:tool', describeTool);
@@ -46,12 +55,15 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
   });
   app.get('/api/trs_consume/:server/tools/:tool/versions/:version', async (request, reply) => {
     const { version } = parse(z.object({ version: z.string().max(255) }), request.params);
-    return parse(z.looseObject({}), await fetchJson(versionUrl({ ...namedTool(request), version }), reply));
+    return parse(z.looseObject({}), await fetchJson(buildTrsVersionUrl({ ...namedTool(request), version }), reply));
   });
 
   app.get('/api/trs_search', async (request, reply) => {
     requireAccount(request);
     const { trs_server: server, query } = parse(search, request.query);
-    return parse(z.array(registered), await fetchJson(searchUrl(registryOf(known(), server), query), reply));
+    return parse(
+      z.array(trsToolVersionsSchema),
+      await fetchJson(buildTrsSearchUrl(getWorkflowRegistry(known(), server), query), reply),
+    );
   });
 };

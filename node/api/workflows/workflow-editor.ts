@@ -1,14 +1,14 @@
 /** Routes with which Galaxy's workflow editor gets the form, inputs and outputs of a step. */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { definitionFor } from '../../workflows/from-editor.js';
-import { inputState, nested } from '../../workflows/input-state.js';
-import { stepModel } from '../../workflows/step-model.js';
+import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
+import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
+import { buildStepModel } from '../../workflows/step-model.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { jsonField } from '../http/form-body.js';
+import { parseJsonField } from '../http/form-body.js';
 import { parse } from '../http/validation.js';
-import { stepModelDeps, type WorkflowUses } from './workflows.js';
+import { createStepModelDeps, type WorkflowDepKeys } from './workflows.js';
 
 const json = z.record(z.string(), z.json());
 const moduleBody = z.looseObject({
@@ -21,21 +21,21 @@ const moduleBody = z.looseObject({
   inputs: z.unknown().optional(),
 });
 
-export const workflowEditorRoutes: Routes<WorkflowUses> = (app, deps) => {
+export const workflowEditorRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
   app.post('/api/workflows/build_module', async (request) => {
     const { view } = requireAccount(request);
     const body = parse(moduleBody, request.body);
     const type = body.type ?? 'tool';
-    const sent = (body.tool_state ? jsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};
+    const sent = (body.tool_state ? parseJsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};
     const given = parse(json, sent) as JsonObject;
     const id = body.content_id ?? body.tool_id ?? '';
-    const model = stepModel(
+    const model = buildStepModel(
       {
         type,
         label: undefined,
         connections: [],
         // Tool steps accept both flat and nested state. Other steps need their flat keys nested first.
-        state: type === 'tool' ? given : inputState(type, nested(given)),
+        state: type === 'tool' ? given : normalizeInputStepState(type, unflattenFormFields(given)),
         ...(type === 'tool'
           ? {
               tool: {
@@ -45,9 +45,9 @@ export const workflowEditorRoutes: Routes<WorkflowUses> = (app, deps) => {
               },
             }
           : {}),
-        ...(type === 'subworkflow' ? { subworkflow: definitionFor(view, id) } : {}),
+        ...(type === 'subworkflow' ? { subworkflow: resolveWorkflowDefinition(view, id) } : {}),
       },
-      stepModelDeps(deps, request.caller),
+      createStepModelDeps(deps, request.caller),
     );
     const text = (name: string) => (typeof given[name] === 'string' ? given[name] : '');
     return {

@@ -2,20 +2,24 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { hidOf } from '../../../protocol/account/records.js';
-import { jobsMaking } from '../../data/collections/places.js';
-import { type ChosenInput, type Extraction, extracted } from '../../workflows/extract.js';
-import { originsIn } from '../../workflows/extractable.js';
+import { getHistoryItemNumber } from '../../../protocol/account/records.js';
+import { getProducingJobIds } from '../../data/collections/traversal.js';
+import {
+  type ExtractionInput,
+  extractWorkflowFromJobs,
+  type WorkflowExtractionRequest,
+} from '../../workflows/extract.js';
+import { findExtractionCandidates } from '../../workflows/extractable.js';
 import { readWorkflow } from '../../workflows/read.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { sendFormPage, several } from '../http/form-page.js';
-import { LongList } from '../http/long-json.js';
-import { entityId, entityIdParam, jsonText, parse } from '../http/validation.js';
-import { extractionJob } from '../serializers/extraction.js';
-import { extractedPage, extractionPage } from './extraction-page.js';
+import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
+import { LazyJsonList } from '../http/long-json.js';
+import { acceptJsonString, entityId, entityIdParam, parse } from '../http/validation.js';
+import { serializeExtractionJob } from '../serializers/extraction.js';
+import { renderWorkflowCreatedPage, renderWorkflowExtractionPage } from './extraction-page.js';
 
 type Uses = 'workflows' | 'histories' | 'datasets' | 'toolbox';
 
@@ -25,11 +29,11 @@ const STEPS_MAX = 3000;
 const SHOWN_MAX = 1000;
 
 const name = z.string().trim().min(1).max(1024);
-const names = jsonText(z.array(z.string().max(1024)).max(STEPS_MAX).nullable()).optional();
-const numbers = jsonText(z.array(z.coerce.number().int().positive()).max(STEPS_MAX).nullable()).optional();
-const ids = jsonText(z.array(entityId).max(STEPS_MAX).nullable()).optional();
+const names = acceptJsonString(z.array(z.string().max(1024)).max(STEPS_MAX).nullable()).optional();
+const numbers = acceptJsonString(z.array(z.coerce.number().int().positive()).max(STEPS_MAX).nullable()).optional();
+const ids = acceptJsonString(z.array(entityId).max(STEPS_MAX).nullable()).optional();
 
-export const byNumbers = z.object({
+export const extractByHidsSchema = z.object({
   workflow_name: name,
   job_ids: ids,
   dataset_hids: numbers,
@@ -49,10 +53,10 @@ const byIds = z.object({
 const form = z.looseObject({
   history_id: entityId,
   workflow_name: z.string().trim().max(1024).optional(),
-  job_ids: several(entityId, STEPS_MAX),
-  implicit_collection_jobs_ids: several(entityId, STEPS_MAX),
-  hda_ids: several(entityId, STEPS_MAX),
-  hdca_ids: several(entityId, STEPS_MAX),
+  job_ids: repeatedFieldSchema(entityId, STEPS_MAX),
+  implicit_collection_jobs_ids: repeatedFieldSchema(entityId, STEPS_MAX),
+  hda_ids: repeatedFieldSchema(entityId, STEPS_MAX),
+  hdca_ids: repeatedFieldSchema(entityId, STEPS_MAX),
 });
 
 export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
@@ -61,14 +65,16 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/histories/:id/extraction_summary', async (request) => {
     const { view } = requireAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    const jobs = new LongList(await originsOf(deps, view, id), (origin) => extractionJob(origin, deps.toolbox));
+    const jobs = new LazyJsonList(await originsOf(deps, view, id), (origin) =>
+      serializeExtractionJob(origin, deps.toolbox),
+    );
     return { history_id: id, jobs, warnings: [] };
   });
 
   app.post('/api/histories/:id/extract_workflow', async (request) => {
     const { view } = requireAccount(request);
     const history = histories.own(view, entityIdParam(request.params)).id;
-    const { record } = await extractByNumbers(deps, request, history, parse(byNumbers, request.body));
+    const { record } = await extractWorkflowByHids(deps, request, history, parse(extractByHidsSchema, request.body));
     return { id: record.id };
   });
 
@@ -103,27 +109,29 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
     if (jobs.length + mapped.length === 0) {
       return sendFormPage(reply, await renderPage(deps, view, history, 'Choose at least one step.'));
     }
-    const chosen = (id: string): ChosenInput => {
+    const chosen = (id: string): ExtractionInput => {
       const given = selection[`name|${id}`];
       return { id, name: typeof given === 'string' ? given.trim().slice(0, 1024) : undefined };
     };
     const { record } = await extract(deps, request, {
-      ...{ name: selection.workflow_name, jobs, mapped },
+      name: selection.workflow_name,
+      jobs,
+      mapped,
       inputs: [...selection.hda_ids, ...selection.hdca_ids].map(chosen),
     });
-    return sendFormPage(reply, extractedPage(record));
+    return sendFormPage(reply, renderWorkflowCreatedPage(record));
   });
 };
 
-export async function extractByNumbers(
+export async function extractWorkflowByHids(
   deps: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
   history: string,
-  selection: z.output<typeof byNumbers>,
+  selection: z.output<typeof extractByHidsSchema>,
 ): Promise<Workflow> {
   const { datasets, collections } = requireAccount(request).view.items(history);
   const numbered = (hids: readonly number[], among: readonly { id: string; hid: number; settledHid?: number }[]) => {
-    const known = new Map(among.map((one) => [hidOf(one), one.id]));
+    const known = new Map(among.map((one) => [getHistoryItemNumber(one), one.id]));
     return hids.map((hid) => {
       const id = known.get(hid);
       if (id !== undefined) return id;
@@ -145,7 +153,7 @@ export async function extractByNumbers(
 async function extract(
   deps: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
-  { jobs, mapped, ...selection }: Extraction & { mapped: readonly string[] },
+  { jobs, mapped, ...selection }: WorkflowExtractionRequest & { mapped: readonly string[] },
 ): Promise<Workflow> {
   const { account, view } = requireAccount(request);
   const absent = (what: string, id: string) => apiErrors('not-found', { what, id });
@@ -156,20 +164,23 @@ async function extract(
   }
   const first = mapped.map((id) => {
     const record = view.get('collection', id);
-    const [job] = record ? jobsMaking(view, record) : [];
+    const [job] = record ? getProducingJobIds(view, record) : [];
     if (job === undefined) throw absent('implicit collection job group', id);
     return job;
   });
-  const definition = readWorkflow(extracted(view, { ...selection, jobs: [...jobs, ...first] }));
+  const definition = readWorkflow(extractWorkflowFromJobs(view, { ...selection, jobs: [...jobs, ...first] }));
   return deps.workflows.create(account, { ...definition, uuid: deps.workflows.newUuid() });
 }
 
-function named(ids: readonly string[] | null | undefined, given: readonly string[] | null | undefined): ChosenInput[] {
+function named(
+  ids: readonly string[] | null | undefined,
+  given: readonly string[] | null | undefined,
+): ExtractionInput[] {
   return (ids ?? []).map((id, index) => ({ id, name: given?.[index] }));
 }
 
 async function originsOf({ datasets }: Pick<ApiDeps, Uses>, view: AccountView, history: string) {
-  return originsIn(view, await datasets.allItems(view, history));
+  return findExtractionCandidates(view, await datasets.allItems(view, history));
 }
 
 async function renderPage(
@@ -179,6 +190,11 @@ async function renderPage(
   message?: string,
 ): Promise<string> {
   const origins = await originsOf(deps, view, history.id);
-  const jobs = origins.slice(0, SHOWN_MAX).map((origin) => extractionJob(origin, deps.toolbox));
-  return extractionPage({ history, jobs, isCut: origins.length > SHOWN_MAX, ...(message ? { message } : {}) });
+  const jobs = origins.slice(0, SHOWN_MAX).map((origin) => serializeExtractionJob(origin, deps.toolbox));
+  return renderWorkflowExtractionPage({
+    history,
+    jobs,
+    isCut: origins.length > SHOWN_MAX,
+    ...(message ? { message } : {}),
+  });
 }

@@ -4,31 +4,37 @@ import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { BASE64 } from '../../data/datasets/origin-uri.js';
-import { refusePrivate } from '../../jobs/upload/plan.js';
+import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
-import { contactedUrl } from '../../remote/zip-member.js';
-import { installHint } from '../../toolbox/shed/names.js';
+import { resolveDownloadUrl } from '../../remote/zip-member.js';
+import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
-import { findIn } from '../../workflows/from-editor.js';
-import { replacedVersions } from '../../workflows/missing.js';
-import { readWorkflow, workflowBudget } from '../../workflows/read.js';
-import { descriptor, descriptorUrl, parseTrsUrl, registryOf, versionUrl } from '../../workflows/registries.js';
-import { missingTools } from '../../workflows/step-model.js';
+import { createSubworkflowResolver } from '../../workflows/from-editor.js';
+import { getVersionSubstitutions } from '../../workflows/missing.js';
+import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
+import {
+  buildTrsDescriptorUrl,
+  buildTrsVersionUrl,
+  getWorkflowRegistry,
+  parseTrsUrl,
+  trsDescriptorSchema,
+} from '../../workflows/registries.js';
+import { findMissingWorkflowTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
-import { closedSignal } from '../datasets/display.js';
+import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { type FormBody, jsonField, readForm, releaseAll } from '../http/form-body.js';
-import { shareOf } from '../http/request-share.js';
-import { entityId, flag, parse } from '../http/validation.js';
+import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { getCallerFairShare } from '../http/request-share.js';
+import { booleanParam, entityId, parse } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
-import { byNumbers, extractByNumbers } from './workflow-extraction.js';
-import { stepModelDeps, type WorkflowUses, withVersion } from './workflows.js';
+import { extractByHidsSchema, extractWorkflowByHids } from './workflow-extraction.js';
+import { createStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
 
-type Uses = WorkflowUses | 'uploads';
+type Uses = WorkflowDepKeys | 'uploads';
 
 const SOURCE_FIELDS = [
   'archive_source',
@@ -41,10 +47,10 @@ const SOURCE_FIELDS = [
 const FETCH_MS = 60_000;
 
 const importFlags = z.looseObject({
-  publish: flag.nullish(),
-  importable: flag.nullish(),
-  hidden: flag.nullish(),
-  import_tools: flag.nullish(),
+  publish: booleanParam.nullish(),
+  importable: booleanParam.nullish(),
+  hidden: booleanParam.nullish(),
+  import_tools: booleanParam.nullish(),
 });
 const registered = z.object({
   trs_url: z.string().max(4096).nullish(),
@@ -65,16 +71,16 @@ export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
     const form =
       request.body || request.isMultipart() ? await readForm(request, deps.uploads) : { fields: {}, files: new Map() };
     try {
-      return await createFromRequest(deps, request, form, closedSignal(reply));
+      return await createFromRequest(deps, request, form, createDisconnectSignal(reply));
     } finally {
-      await releaseAll(form.files.values());
+      await releaseUploadedFiles(form.files.values());
     }
   });
 
   // Legacy route with which older clients and BioBlend upload a workflow file's content.
   app.post('/api/workflows/upload', async (request) => {
     const body = parse(z.looseObject({ workflow: z.unknown() }), request.body);
-    return summary(request, await add(deps, request, jsonField(body.workflow, 'workflow'), body));
+    return summary(request, await add(deps, request, parseJsonField(body.workflow, 'workflow'), body));
   });
   app.post('/api/workflows/import', async (request) => {
     const { workflow_id: id } = parse(z.object({ workflow_id: entityId }), request.body);
@@ -131,21 +137,21 @@ async function createFromRequest(
     const numbers = { dataset_hids: dataset_ids, dataset_collection_hids: dataset_collection_ids };
     return summary(
       request,
-      await extractByNumbers(deps, request, history, parse(byNumbers, { ...params, ...numbers })),
+      await extractWorkflowByHids(deps, request, history, parse(extractByHidsSchema, { ...params, ...numbers })),
     );
   }
   if (sourceField === 'shared_workflow_id')
     return summary(request, await copy(deps, request, parse(entityId, fields[sourceField])));
   if (sourceField === 'workflow') {
-    return summary(request, await add(deps, request, jsonField(fields.workflow, 'workflow'), fields));
+    return summary(request, await add(deps, request, parseJsonField(fields.workflow, 'workflow'), fields));
   }
   const file = files.get('archive_file');
-  workflowBudget().check('bytes', file?.size ?? 0);
-  await shareOf(request).reserve('document');
+  createWorkflowSizeBudget().check('bytes', file?.size ?? 0);
+  await getCallerFairShare(request).reserve('document');
   if (file)
     return buildImportResponse(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
-  if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(BASE64)) {
-    const text = Buffer.from(fields.archive_source.slice(BASE64.length), 'base64').toString('utf8');
+  if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(BASE64_URL_SCHEME)) {
+    const text = Buffer.from(fields.archive_source.slice(BASE64_URL_SCHEME.length), 'base64').toString('utf8');
     return buildImportResponse(deps, request, await add(deps, request, text, fields));
   }
   const url = parse(z.string().max(4096), fields.archive_source);
@@ -165,7 +171,9 @@ async function fetchLinkedWorkflow(
 ): Promise<string> {
   // A registry serves the files themselves below `PLAIN_GALAXY`, and further ones below `descriptor/`.
   const isVersion = parseTrsUrl(url) !== undefined && !/\/PLAIN[_-]GALAXY\/|\/descriptor\/./i.test(url);
-  return isVersion ? (await fetchFromRegistry(deps, { trs_url: url }, signal)).text : textAt(deps, url, signal);
+  return isVersion
+    ? (await fetchFromRegistry(deps, { trs_url: url }, signal)).text
+    : fetchWorkflowText(deps, url, signal);
 }
 
 /** Fetches a workflow from a TRS registry, by server, tool and version, or by a version's `trs_url` at any registry. */
@@ -185,20 +193,20 @@ async function fetchFromRegistry(
   }
   const address =
     url ||
-    versionUrl({
-      api: registryOf(deps.options['workflows.registries'], server ?? '').api,
+    buildTrsVersionUrl({
+      api: getWorkflowRegistry(deps.options['workflows.registries'], server ?? '').api,
       tool: tool ?? '',
       version: version ?? '',
     });
   const { content } = parse(
-    descriptor,
-    jsonField(await textAt(deps, descriptorUrl(address), signal), 'The registry’s response'),
+    trsDescriptorSchema,
+    parseJsonField(await fetchWorkflowText(deps, buildTrsDescriptorUrl(address), signal), 'The registry’s response'),
   );
   return { text: content, source: url || `trs:${server}:${tool}:${version}` };
 }
 
 /** Returns the latest version id of the caller's workflow from `address`, importing it first if necessary. */
-export async function importedFrom(
+export async function findOrImportWorkflow(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   by: 'trs_url' | 'url',
@@ -208,7 +216,7 @@ export async function importedFrom(
   const { view } = requireAccount(request);
   const known = [...view.list('workflow')].find(({ source, deleted }) => source === address && !deleted);
   if (known) return newestId(deps.workflows.get(view, known.id));
-  await shareOf(request).reserve('document');
+  await getCallerFairShare(request).reserve('document');
   const { text, source } =
     by === 'trs_url'
       ? await fetchFromRegistry(deps, { trs_url: address }, signal)
@@ -220,17 +228,17 @@ function newestId({ record, versions }: Workflow): string {
   return versions.at(-1)?.id ?? record.id;
 }
 
-export async function textAt(
+export async function fetchWorkflowText(
   { clock, options }: Pick<ApiDeps, 'clock' | 'options'>,
   url: string,
   signal: AbortSignal,
   parameter = 'archive_source',
 ): Promise<string> {
-  if (contactedUrl(url) === undefined) {
+  if (resolveDownloadUrl(url) === undefined) {
     throw apiErrors('bad-parameter', { parameter, reason: 'must be an http, https or ftp URL' });
   }
   const privateHosts = options['uploads.privateHosts'];
-  refusePrivate({ kind: 'url', url }, privateHosts);
+  rejectPrivateUploadUrl({ kind: 'url', url }, privateHosts);
   try {
     return await within(clock, FETCH_MS, signal, (limit) =>
       fetchText({ clock }, { url }, { privateHosts, bytesMax: WORKFLOW_BYTES_MAX, signal: limit }),
@@ -253,9 +261,9 @@ async function add(
   if (publish && importable === false) {
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
   }
-  await shareOf(request).turn();
-  const definition = readWorkflow(given, findIn(view));
-  const steps = definition.steps.map((step) => withVersion(deps, step));
+  await getCallerFairShare(request).turn();
+  const definition = readWorkflow(given, createSubworkflowResolver(view));
+  const steps = definition.steps.map((step) => withDefaultToolVersion(deps, step));
   return deps.workflows.create(
     account,
     { ...definition, steps },
@@ -299,17 +307,17 @@ function summary(request: FastifyRequest, workflow: Workflow) {
 function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
   const { view } = requireAccount(request);
   const { definition } = deps.workflows.definition(view, record.id);
-  const tools = stepModelDeps(deps, request.caller);
-  const missing = missingTools(definition, tools);
+  const tools = createStepModelDeps(deps, request.caller);
+  const missing = findMissingWorkflowTools(definition, tools);
   const named = missing.map(({ id, version }) => (version ? `${id} (${version})` : id)).join(', ');
   if (missing.length > 0) {
-    const hint = installHint(missing.map(({ id }) => id));
+    const hint = buildToolInstallHint(missing.map(({ id }) => id));
     const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}${hint && `.${hint}`}`;
     return { id: record.id, status: 'error', message };
   }
   if (definition.steps.length === 0) {
     return { id: record.id, status: 'error', message: `Workflow '${record.name}' was imported, but it has no steps.` };
   }
-  const words = [`Workflow '${record.name}' imported successfully.`, ...replacedVersions(definition, tools)];
+  const words = [`Workflow '${record.name}' imported successfully.`, ...getVersionSubstitutions(definition, tools)];
   return { id: record.id, status: 'success', message: words.join(' ') };
 }

@@ -4,35 +4,47 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { checkJsonValue } from '../../../protocol/runtime/input/json.js';
-import { page } from '../../data/histories/query.js';
-import { originalText } from '../../formats/markup/inert-text.js';
-import { toolContext } from '../../jobs/submit/tool-context.js';
-import { lineageOf } from '../../toolbox/tool-address.js';
+import { applyOffsetAndLimit } from '../../data/histories/query.js';
+import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
-import { forExport } from '../../workflows/editing/exported.js';
-import { format2Text, toFormat2 } from '../../workflows/format2-write.js';
-import { definitionFor, findIn, isFromEditor, newestOf, withUnshown } from '../../workflows/from-editor.js';
-import { writeGa } from '../../workflows/ga.js';
-import { missingRepositories } from '../../workflows/missing.js';
-import { pictureOf } from '../../workflows/picture.js';
-import { readWorkflow, workflowBudget } from '../../workflows/read.js';
-import { refactorAction, refactored } from '../../workflows/refactor.js';
-import { missingTools, type StepModelDeps, titleOf } from '../../workflows/step-model.js';
+import { prepareWorkflowForExport } from '../../workflows/editing/exported.js';
+import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
+import {
+  createSubworkflowResolver,
+  getLatestWorkflowVersion,
+  isFromEditor,
+  resolveWorkflowDefinition,
+  restoreNonEditorFields,
+} from '../../workflows/from-editor.js';
+import { serializeGaWorkflow } from '../../workflows/ga.js';
+import { findMissingRepositories } from '../../workflows/missing.js';
+import { renderWorkflowSvg } from '../../workflows/picture.js';
+import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
+import { applyRefactorActions, refactorActionSchema } from '../../workflows/refactor.js';
+import { findMissingWorkflowTools, getDefaultStepTitle, type StepModelDeps } from '../../workflows/step-model.js';
 import type { Workflow, WorkflowChange } from '../../workflows/workflows.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { seekTools, toolsIn } from '../http/seek-tools.js';
-import { searched, searchFor, shownTo } from '../http/shown-lists.js';
-import { tagTexts } from '../http/tag-texts.js';
-import { sendText } from '../http/text.js';
-import { entityId, flag, parse, whole } from '../http/validation.js';
+import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
+import { createSearchPredicate, getSearchableFields, listVisibleShareables } from '../http/shareable-lists.js';
+import { requestTagsSchema } from '../http/tag-texts.js';
+import { sendJsonString } from '../http/text.js';
+import { booleanParam, entityId, integerParam, parse } from '../http/validation.js';
 import { invocationState } from '../serializers/invocation.js';
-import { galaxyTime } from '../serializers/time.js';
-import { changedAt, editorWorkflow, withSource, workflowDetails, workflowSummary } from '../serializers/workflow.js';
-import { previewWorkflow, runnableWorkflow } from '../serializers/workflow-run.js';
+import { formatGalaxyTime } from '../serializers/time.js';
+import {
+  getWorkflowUpdateTime,
+  serializeWorkflowForEditor,
+  withImportSource,
+  workflowDetails,
+  workflowSummary,
+} from '../serializers/workflow.js';
+import { buildWorkflowRunForm, previewWorkflow } from '../serializers/workflow-run.js';
 
-export type WorkflowUses =
+export type WorkflowDepKeys =
   | 'workflows'
   | 'invocations'
   | 'toolbox'
@@ -45,25 +57,29 @@ export type WorkflowUses =
   | 'options';
 
 const listQuery = z.object({
-  show_deleted: flag.nullish(),
-  show_hidden: flag.nullish(),
-  show_published: flag.nullish(),
-  show_shared: flag.nullish(),
-  missing_tools: flag.nullish(),
-  skip_step_counts: flag.nullish(),
+  show_deleted: booleanParam.nullish(),
+  show_hidden: booleanParam.nullish(),
+  show_published: booleanParam.nullish(),
+  show_shared: booleanParam.nullish(),
+  missing_tools: booleanParam.nullish(),
+  skip_step_counts: booleanParam.nullish(),
   search: z.string().max(1000).nullish(),
   sort_by: z.enum(['create_time', 'update_time', 'name']).nullish(),
-  sort_desc: flag.nullish(),
-  limit: whole({ min: 0, max: 10_000 }).nullish(),
-  offset: whole({ min: 0, max: 1_000_000 }).nullish(),
+  sort_desc: booleanParam.nullish(),
+  limit: integerParam({ min: 0, max: 10_000 }).nullish(),
+  offset: integerParam({ min: 0, max: 1_000_000 }).nullish(),
 });
 
 /** Schema of a workflow version number. "NaN" counts as unset, because the editor sends it for a new workflow. */
 const versionNumber = z
-  .union([z.enum(['', 'NaN']).transform(() => undefined), whole({ min: 0, max: 1_000_000 })])
+  .union([z.enum(['', 'NaN']).transform(() => undefined), integerParam({ min: 0, max: 1_000_000 })])
   .nullish()
   .transform((value) => value ?? undefined);
-const showQuery = z.object({ version: versionNumber, legacy: flag.nullish(), instance: flag.nullish() });
+const showQuery = z.object({
+  version: versionNumber,
+  legacy: booleanParam.nullish(),
+  instance: booleanParam.nullish(),
+});
 const downloadQuery = z.object({
   ...showQuery.shape,
   style: z
@@ -76,18 +92,18 @@ const downloadQuery = z.object({
 const changeBody = z.looseObject({
   workflow: z.record(z.string(), z.unknown()).nullish(),
   name: z.string().max(1024).nullish(),
-  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
-  tags: tagTexts.nullish(),
-  hidden: flag.nullish(),
-  published: flag.nullish(),
-  importable: flag.nullish(),
-  menu_entry: flag.nullish(),
-  show_in_tool_panel: flag.nullish(),
+  annotation: z.string().overwrite(unescapeActiveMarkup).max(65_535).nullish(),
+  tags: requestTagsSchema.nullish(),
+  hidden: booleanParam.nullish(),
+  published: booleanParam.nullish(),
+  importable: booleanParam.nullish(),
+  menu_entry: booleanParam.nullish(),
+  show_in_tool_panel: booleanParam.nullish(),
 });
 
 const refactorBody = z.object({
-  actions: z.array(refactorAction).max(1000),
-  dry_run: flag.nullish(),
+  actions: z.array(refactorActionSchema).max(1000),
+  dry_run: booleanParam.nullish(),
   style: z.string().max(100).nullish(),
 });
 
@@ -98,24 +114,24 @@ const idParam = z.object({
 
 const pictureQuery = z.object({ ...idParam.shape, version: versionNumber });
 
-export function workflowId(request: FastifyRequest): string {
+export function parseWorkflowIdParam(request: FastifyRequest): string {
   return parse(idParam, request.params).id;
 }
 
-export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
+export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
   const { workflows } = deps;
 
   app.get('/api/workflows', async (request, reply) => {
     const query = parse(listQuery, request.query);
     const found = await listWorkflows(deps, request.caller, query);
     reply.header('total_matches', found.length);
-    const shown = page(found, query.offset ?? undefined, query.limit ?? undefined);
+    const shown = applyOffsetAndLimit(found, query.offset ?? undefined, query.limit ?? undefined);
     if (!query.missing_tools) return shown.map(({ view, workflow }) => workflowSummary(view, workflow));
-    const tools = stepModelDeps(deps, request.caller);
-    return missingRepositories(
+    const tools = createStepModelDeps(deps, request.caller);
+    return findMissingRepositories(
       shown.map(({ view, workflow: { record } }) => {
         const { definition } = workflows.definition(view, record.id);
-        return { name: record.name, missing: missingTools(definition, tools).map((one) => one.id) };
+        return { name: record.name, missing: findMissingWorkflowTools(definition, tools).map((one) => one.id) };
       }),
     );
   });
@@ -149,12 +165,15 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { version } = parse(showQuery, request.query);
     const { view, workflow, found, isInner } = await loadRequestedWorkflow(deps, request, version);
     // For a subworkflow, echo the requested id, so that the client's later requests find the same subworkflow.
-    return { ...workflowDetails(view, workflow, found), ...(isInner ? { id: workflowId(request), hidden: true } : {}) };
+    return {
+      ...workflowDetails(view, workflow, found),
+      ...(isInner ? { id: parseWorkflowIdParam(request), hidden: true } : {}),
+    };
   });
 
   // Counts the caller's invocations of the workflow by state.
   app.get('/api/workflows/:id/counts', async (request) => {
-    const { record } = await workflows.readable(request.caller, workflowId(request));
+    const { record } = await workflows.readable(request.caller, parseWorkflowIdParam(request));
     const { view } = request.caller;
     const counts: { [state: string]: number } = {};
     if (view === undefined) return counts;
@@ -167,10 +186,10 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
   });
 
   app.get('/api/workflows/:id/versions', async (request) => {
-    const { view, record } = await workflows.readable(request.caller, workflowId(request));
+    const { view, record } = await workflows.readable(request.caller, parseWorkflowIdParam(request));
     return workflows.get(view, record.id).versions.map(({ createdAt, steps }, version) => ({
       version,
-      update_time: galaxyTime(createdAt),
+      update_time: formatGalaxyTime(createdAt),
       steps,
     }));
   });
@@ -182,33 +201,36 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { definition } = found;
     switch (query.style ?? 'export') {
       case 'editor':
-        return editorWorkflow(
-          { ...found, definition: withSource(definition, record) },
-          stepModelDeps(deps, request.caller),
+        return serializeWorkflowForEditor(
+          { ...found, definition: withImportSource(definition, record) },
+          createStepModelDeps(deps, request.caller),
         );
       case 'instance':
       case 'legacy':
         return workflowDetails(view, workflow, found);
       case 'run': {
-        await seekTools(deps, request, toolsIn(definition));
+        await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
         const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
-        return runnableWorkflow(view, workflow, found, stepModelDeps(deps, request.caller, history));
+        return buildWorkflowRunForm(view, workflow, found, createStepModelDeps(deps, request.caller, history));
       }
       case 'preview':
-        return previewWorkflow(definition, stepModelDeps(deps, request.caller));
+        return previewWorkflow(definition, createStepModelDeps(deps, request.caller));
       case 'format2':
         if (query.format === 'json-download') return toFormat2(definition);
-        return reply.type('text/yaml; charset=utf-8').send(format2Text(definition));
+        return reply.type('text/yaml; charset=utf-8').send(toFormat2Yaml(definition));
       case 'format2_wrapped_yaml':
-        return { yaml_content: format2Text(definition) };
+        return { yaml_content: toFormat2Yaml(definition) };
       default: {
         if (query.format === 'json-download') {
           const name = record.name.replace(/[^\w.,^ @()-]/g, '_').slice(0, 150);
           reply.header('content-disposition', `attachment; filename="Galaxy-Workflow-${name}.ga"`);
           reply.type('application/galaxy-archive');
         } else reply.type('application/json; charset=utf-8');
-        const file = writeGa(
-          forExport(withSource(definition, record), { toolbox: deps.toolbox, ownTool: () => undefined }),
+        const file = serializeGaWorkflow(
+          prepareWorkflowForExport(withImportSource(definition, record), {
+            toolbox: deps.toolbox,
+            ownTool: () => undefined,
+          }),
         );
         return reply.send(JSON.stringify({ ...file, version: found.version }, null, 4));
       }
@@ -222,13 +244,13 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
   app.get('/workflow/gen_image', async (request, reply) => {
     const { id, version } = parse(pictureQuery, request.query);
     const { found } = await loadRequestedWorkflow(deps, request, version, id);
-    const tools = stepModelDeps(deps, request.caller);
-    const picture = pictureOf(found.definition, (step) => titleOf(step, tools));
+    const tools = createStepModelDeps(deps, request.caller);
+    const picture = renderWorkflowSvg(found.definition, (step) => getDefaultStepTitle(step, tools));
     return reply.type('image/svg+xml').header('cache-control', 'private, no-cache').send(picture);
   });
 
   app.put('/api/workflows/:id', async (request) => {
-    const { account, view, id } = await ownWorkflow(deps, request);
+    const { account, view, id } = await requireOwnWorkflow(deps, request);
     const { workflow, ...beside } = parse(changeBody, request.body);
     const sent = parse(changeBody, { ...beside, ...workflow });
     const hasContent = ['steps', 'comments', 'yaml_content', '$graph'].some((name) => sent[name] !== undefined);
@@ -242,28 +264,30 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
   });
 
   app.put('/api/workflows/:id/refactor', async (request) => {
-    const { account, view, id } = await ownWorkflow(deps, request);
+    const { account, view, id } = await requireOwnWorkflow(deps, request);
     const { actions, dry_run: isDryRun, style } = parse(refactorBody, request.body);
     const { version, definition: before } = workflows.definition(view, id);
     // One action may upgrade every step, so charge each upgrade against the workflow size limit as it happens.
-    const budget = workflowBudget();
+    const budget = createWorkflowSizeBudget();
     const counted = <T>(found: T): T => {
       checkJsonValue(found, budget);
       return found;
     };
     const executions: object[] = [];
-    const file = refactored(writeGa(before), before, actions, {
-      tools: stepModelDeps(deps, request.caller),
+    const file = applyRefactorActions(serializeGaWorkflow(before), before, actions, {
+      tools: createStepModelDeps(deps, request.caller),
       count: counted,
       report: (action, messages) => executions.push({ action, messages }),
       namedWorkflow: (one) =>
         counted(
-          view.get('workflowVersion', one) ? { id: one, definition: definitionFor(view, one) } : newestOf(view, one),
+          view.get('workflowVersion', one)
+            ? { id: one, definition: resolveWorkflowDefinition(view, one) }
+            : getLatestWorkflowVersion(view, one),
         ),
-      newestVersion: (tool) => counted(deps.toolbox.tool(lineageOf(counted(tool)))?.version),
-      newestWorkflow: (one) => counted(newestOf(view, one)),
+      newestVersion: (tool) => counted(deps.toolbox.tool(stripToolIdVersion(counted(tool)))?.version),
+      newestWorkflow: (one) => counted(getLatestWorkflowVersion(view, one)),
     });
-    const definition = readWorkflow(file, findIn(view, before));
+    const definition = readWorkflow(file, createSubworkflowResolver(view, before));
     if (!isDryRun) {
       const { name, annotation } = definition;
       await workflows.update(account, id, { name, annotation }, definition);
@@ -273,35 +297,35 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
       action_executions: executions,
       workflow:
         style === 'editor'
-          ? editorWorkflow(changed, stepModelDeps(deps, request.caller))
-          : { ...writeGa(changed.definition), version: changed.version },
+          ? serializeWorkflowForEditor(changed, createStepModelDeps(deps, request.caller))
+          : { ...serializeGaWorkflow(changed.definition), version: changed.version },
       dry_run: isDryRun ?? false,
     };
   });
 
   app.delete('/api/workflows/:id', async (request, reply) => {
-    const { account, id } = await ownWorkflow(deps, request);
+    const { account, id } = await requireOwnWorkflow(deps, request);
     const { record } = await workflows.update(account, id, { deleted: true });
     // BioBlend 1.0 sends the JSON content type with every request, and fails unless the response has a body.
     if (request.headers['content-type'] === 'application/json') {
-      return sendText(reply, `Workflow '${record.name}' successfully deleted`);
+      return sendJsonString(reply, `Workflow '${record.name}' successfully deleted`);
     }
     return reply.code(204).send();
   });
   app.post('/api/workflows/:id/undelete', async (request, reply) => {
-    const { account, id } = await ownWorkflow(deps, request);
+    const { account, id } = await requireOwnWorkflow(deps, request);
     await workflows.update(account, id, { deleted: false });
     return reply.code(204).send();
   });
 };
 
-export async function ownWorkflow({ workflows }: Pick<ApiDeps, 'workflows'>, request: FastifyRequest) {
+export async function requireOwnWorkflow({ workflows }: Pick<ApiDeps, 'workflows'>, request: FastifyRequest) {
   const caller = requireAccount(request);
-  const { id } = await workflows.shown.changeable(caller, workflows.idOf(caller.view, workflowId(request)));
+  const { id } = await workflows.shown.changeable(caller, workflows.idOf(caller.view, parseWorkflowIdParam(request)));
   return { ...caller, id };
 }
 
-export function stepModelDeps(
+export function createStepModelDeps(
   deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'datatypes' | 'blobs' | 'tables'>,
   caller: Caller,
   history = '',
@@ -311,7 +335,7 @@ export function stepModelDeps(
   return {
     toolbox,
     datatypes,
-    context: view ? toolContext(view, history, deps) : NO_CONTEXT,
+    context: view ? createToolContext(view, history, deps) : NO_CONTEXT,
     ownTool: (uuid) => view && userTools.tool(view, caller, uuid),
   };
 }
@@ -330,7 +354,7 @@ async function loadRequestedWorkflow(
   { workflows }: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
   number: number | undefined,
-  named = workflowId(request),
+  named = parseWorkflowIdParam(request),
 ): Promise<{
   view: AccountView;
   workflow: Workflow;
@@ -361,13 +385,13 @@ function buildUpdatedDefinition(
 ): WorkflowDefinition {
   const { definition: before } = deps.workflows.definition(view, id);
   // Comments may be sent without the steps.
-  const base = sent.steps === undefined ? writeGa(before) : { name: before.name };
-  const read = readWorkflow({ ...base, ...sent, uuid: undefined }, findIn(view, before));
-  const definition = isFromEditor(sent) ? withUnshown(read, before) : read;
-  return { ...definition, steps: definition.steps.map((step) => withVersion(deps, step)) };
+  const base = sent.steps === undefined ? serializeGaWorkflow(before) : { name: before.name };
+  const read = readWorkflow({ ...base, ...sent, uuid: undefined }, createSubworkflowResolver(view, before));
+  const definition = isFromEditor(sent) ? restoreNonEditorFields(read, before) : read;
+  return { ...definition, steps: definition.steps.map((step) => withDefaultToolVersion(deps, step)) };
 }
 
-export function withVersion(
+export function withDefaultToolVersion(
   { toolbox }: Pick<ApiDeps, 'toolbox'>,
   step: WorkflowDefinition['steps'][number],
 ): WorkflowDefinition['steps'][number] {
@@ -397,7 +421,7 @@ interface Listed {
 
 const ORDERS: Record<'create_time' | 'update_time' | 'name', (a: Workflow, b: Workflow) => number> = {
   create_time: (a, b) => a.record.createdAt - b.record.createdAt,
-  update_time: (a, b) => changedAt(a) - changedAt(b),
+  update_time: (a, b) => getWorkflowUpdateTime(a) - getWorkflowUpdateTime(b),
   name: (a, b) => a.record.name.localeCompare(b.record.name),
 };
 
@@ -407,14 +431,14 @@ async function listWorkflows(
   caller: Caller,
   query: z.output<typeof listQuery>,
 ): Promise<Listed[]> {
-  const isSearched = searchFor(query.search);
+  const isSearched = createSearchPredicate(query.search);
   const deleted = query.show_deleted ?? /\bis:deleted\b/.test(query.search ?? '');
   const hidden = query.show_hidden ?? false;
   if (query.show_shared && (query.show_deleted || hidden)) {
     const reason = 'cannot be combined with show_deleted or show_hidden';
     throw apiErrors('bad-parameter', { parameter: 'show_shared', reason });
   }
-  const shown = await shownTo(caller, workflows.shown, {
+  const shown = await listVisibleShareables(caller, workflows.shown, {
     show_own: true,
     show_published: query.show_published ?? caller.view === undefined,
     show_shared: query.show_shared ?? !(deleted || hidden),
@@ -423,7 +447,7 @@ async function listWorkflows(
     workflows
       .list(view, ids)
       .filter(({ record }) => (record.deleted ?? false) === deleted && (record.hidden ?? false) === hidden)
-      .filter(({ record }) => isSearched(searched(view, record, caller)))
+      .filter(({ record }) => isSearched(getSearchableFields(view, record, caller)))
       .map((workflow) => ({ view, workflow, isOwn: view.account === caller.account })),
   );
   const by = query.sort_by ?? 'update_time';

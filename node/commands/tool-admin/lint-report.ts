@@ -3,25 +3,25 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { type Finding, lintFile } from '../../toolbox/lint/lint.js';
-import { wrapperFiles } from '../../toolbox/wrapper/tool-folder.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { type LintFinding, lintFile } from '../../toolbox/lint/lint.js';
+import { listWrapperFiles } from '../../toolbox/wrapper/tool-folder.js';
 
 export interface LintReport {
   counts: { files: number; errors: number; warnings: number; infos: number };
-  findings: Finding[];
+  findings: LintFinding[];
 }
 
 const LINE_CHARS = 160;
 
 /** Lints wrapper files and folders. XML files in a folder that are not wrappers are skipped. */
 export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
-  const findings: Finding[] = [];
+  const findings: LintFinding[] = [];
   const seen = new Set<string>();
   let files = 0;
   for (const path of paths) {
     const single = statSync(path).isFile();
-    for (const file of single ? [resolve(path)] : await wrapperFiles(resolve(path))) {
+    for (const file of single ? [resolve(path)] : await listWrapperFiles(resolve(path))) {
       const found = await lintFile(file);
       if (!single && found.some(({ code }) => code === 'no-tool')) continue;
       files += 1;
@@ -33,25 +33,25 @@ export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
       }
     }
   }
-  const count = (level: Finding['level']) => findings.filter((finding) => finding.level === level).length;
+  const count = (level: LintFinding['level']) => findings.filter((finding) => finding.level === level).length;
   const counts = { files, errors: count('error'), warnings: count('warning'), infos: count('info') };
   return { counts, findings };
 }
 
 /** Formats a lint report. Paths inside the folder `from` are printed relative to it. */
-export function lintText({ counts, findings }: LintReport, from: string): string[] {
+export function formatLintReport({ counts, findings }: LintReport, from: string): string[] {
   const sources = new Map<string, string[]>();
   const lines = findings.flatMap((finding) => [...findingLines(finding, from, sources), '']);
   const { files, errors, warnings, infos } = counts;
   const parts = [
-    counted(errors, 'error'),
-    counted(warnings, 'warning'),
-    ...(infos > 0 ? [counted(infos, 'note')] : []),
+    pluralise(errors, 'error'),
+    pluralise(warnings, 'warning'),
+    ...(infos > 0 ? [pluralise(infos, 'note')] : []),
   ];
-  return [...lines, `${counted(files, 'wrapper')}: ${parts.join(', ')}.`];
+  return [...lines, `${pluralise(files, 'wrapper')}: ${parts.join(', ')}.`];
 }
 
-function findingLines(finding: Finding, from: string, sources: Map<string, string[]>): string[] {
+function findingLines(finding: LintFinding, from: string, sources: Map<string, string[]>): string[] {
   const { level, code, file, line, column, message, mend } = finding;
   const name = relative(from, file).startsWith('..') ? file : relative(from, file) || file;
   const lines = [`${name}:${line}${column === undefined ? '' : `:${column}`}: ${level}: ${message} [${code}]`];

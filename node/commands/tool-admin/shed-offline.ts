@@ -5,30 +5,40 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
-import { CondaCreator, type EnvironmentOutcome, needsEnvironment } from '../../toolbox/requirements/conda-create.js';
-import { jobPath } from '../../toolbox/requirements/job-path.js';
+import {
+  CondaCreator,
+  type EnvironmentOutcome,
+  needsCondaEnvironment,
+} from '../../toolbox/requirements/conda-create.js';
+import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
 import { shedErrors } from '../../toolbox/shed/errors.js';
 import type { InstalledRepository } from '../../toolbox/shed/installed.js';
-import { Installer, type NewRepository, type Wish } from '../../toolbox/shed/installer.js';
-import { keyOf, labelOf, readName, shedHost, shedOf } from '../../toolbox/shed/names.js';
-import type { Fetching } from '../../toolbox/shed/repository-files.js';
-import type { Listed } from '../../toolbox/shed/tool-list-file.js';
+import { Installer, type NewRepository, type RepositoryInstallRequest } from '../../toolbox/shed/installer.js';
+import {
+  formatRepositoryLabel,
+  getShedRepositoryKey,
+  parseRepositoryName,
+  parseShedOrigin,
+  shedHost,
+} from '../../toolbox/shed/names.js';
+import type { RepositoryFetchOptions } from '../../toolbox/shed/repository-files.js';
+import type { ToolListEntry } from '../../toolbox/shed/tool-list-file.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
-import { type Lacking, lackingOf } from './lacking.js';
 import { openToolbox } from './toolbox-offline.js';
+import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
 export interface NodeFolder {
   options: NodeOptions;
   folder: string;
 }
 
-export interface Outcome {
+export interface ShedInstallOutcome {
   /** The repository's name, including the resolved revision if known. */
   repository: string;
   state: 'installed' | 'already-installed' | 'failed';
@@ -37,9 +47,9 @@ export interface Outcome {
 }
 
 export interface InstallReport {
-  outcomes: Outcome[];
+  outcomes: ShedInstallOutcome[];
   tools: { id: string; section: string }[];
-  lacking: Lacking[];
+  lacking: UnmetToolRequirement[];
 }
 
 /**
@@ -48,37 +58,45 @@ export interface InstallReport {
  */
 const CONNECTION_FAILURES_MAX = 3;
 
-export function tablesOf({ options, folder }: NodeFolder) {
+export function getDataTableLocations({ options, folder }: NodeFolder) {
   return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
 }
 
-export function installerOf(clock: Clock, node: NodeFolder): Installer {
+export function createOfflineShedInstaller(clock: Clock, node: NodeFolder): Installer {
   return new Installer(
-    { clock, path: jobPath(), datatypes: createDatatypes() },
-    { tools: join(node.folder, TOOL_FOLDERS.installed), tables: tablesOf(node), sheds: node.options['tools.sheds'] },
+    { clock, path: getJobSearchPath(), datatypes: createDatatypes() },
+    {
+      tools: join(node.folder, TOOL_FOLDERS.installed),
+      tables: getDataTableLocations(node),
+      sheds: node.options['tools.sheds'],
+    },
   );
 }
 
 /** Installs the entries in sequence, recording failures and continuing. Rejects only if the signal aborts. */
-export async function installEach(
+export async function installRepositories(
   installer: Pick<Installer, 'install'>,
-  entries: readonly Listed[],
-  fetching: Fetching,
-): Promise<Outcome[]> {
-  const outcomes: Outcome[] = [];
+  entries: readonly ToolListEntry[],
+  fetching: RepositoryFetchOptions,
+): Promise<ShedInstallOutcome[]> {
+  const outcomes: ShedInstallOutcome[] = [];
   const failuresByShed = new Map<string, { count: number; error: unknown }>();
-  const one = async (request: Wish): Promise<Outcome> => {
+  const one = async (request: RepositoryInstallRequest): Promise<ShedInstallOutcome> => {
     const failures = failuresByShed.get(request.shed) ?? { count: 0, error: undefined };
-    if (failures.count >= CONNECTION_FAILURES_MAX) return failed(labelOf(request), failures.error);
+    if (failures.count >= CONNECTION_FAILURES_MAX) return failed(formatRepositoryLabel(request), failures.error);
     failuresByShed.delete(request.shed);
     try {
       const { wanted, added } = await installer.install(request, fetching);
-      return { repository: labelOf(wanted), state: added.length > 0 ? 'installed' : 'already-installed', added };
+      return {
+        repository: formatRepositoryLabel(wanted),
+        state: added.length > 0 ? 'installed' : 'already-installed',
+        added,
+      };
     } catch (error) {
       fetching.signal.throwIfAborted();
       if (isDomainError(error, 'shed/unreachable'))
         failuresByShed.set(request.shed, { count: failures.count + 1, error });
-      return failed(labelOf(request), error);
+      return failed(formatRepositoryLabel(request), error);
     }
   };
   for (const [index, entry] of entries.entries()) {
@@ -91,7 +109,7 @@ export async function installEach(
   return outcomes;
 }
 
-function failed(repository: string, error: unknown): Outcome {
+function failed(repository: string, error: unknown): ShedInstallOutcome {
   const code = isDomainError(error) ? error.code : 'internal';
   return { repository, state: 'failed', added: [], error: { code, message: describeError(error) } };
 }
@@ -101,19 +119,19 @@ export async function installPrograms(
   clock: Clock,
   node: NodeFolder,
   choose: (toolbox: Toolbox) => Tool[],
-  fetching: Fetching,
+  fetching: RepositoryFetchOptions,
 ): Promise<EnvironmentOutcome[]> {
   const { options, folder } = node;
   const { toolbox, resolver } = await openToolbox(options, folder, silentLogger);
-  const tools = choose(toolbox).filter((tool) => needsEnvironment(tool, resolver));
+  const tools = choose(toolbox).filter((tool) => needsCondaEnvironment(tool, resolver));
   const settings = { folder: condaFolder(options, folder), channels: options['tools.condaChannels'] };
   return new CondaCreator(
     { clock, random: systemRandom },
-    { ...settings, path: jobPath(), environment: process.env },
+    { ...settings, path: getJobSearchPath(), environment: process.env },
   ).provide(tools, fetching);
 }
 
-export function environmentsText(environments: readonly EnvironmentOutcome[]): string[] {
+export function formatCondaOutcomes(environments: readonly EnvironmentOutcome[]): string[] {
   return environments.flatMap(({ state, packages, error }) => {
     if (state === 'present') return [];
     return state === 'created'
@@ -123,24 +141,27 @@ export function environmentsText(environments: readonly EnvironmentOutcome[]): s
 }
 
 /** Reports the tool panel sections and unmet requirements of the newly installed tools. */
-export async function reportOf(outcomes: Outcome[], node: NodeFolder): Promise<InstallReport> {
+export async function buildInstallReport(outcomes: ShedInstallOutcome[], node: NodeFolder): Promise<InstallReport> {
   const ids = new Set(outcomes.flatMap(({ added }) => added.flatMap(({ tools }) => tools)));
   if (ids.size === 0) return { outcomes, tools: [], lacking: [] };
   const { toolbox, resolver } = await openToolbox(node.options, node.folder, silentLogger);
   const tools = toolbox.tools().filter(({ id }) => ids.has(id));
-  const lacking = lackingOf(tools, { programs: resolver, tables: createDataTables(tablesOf(node)) });
+  const lacking = findUnmetRequirements(tools, {
+    programs: resolver,
+    tables: createDataTables(getDataTableLocations(node)),
+  });
   return { outcomes, lacking, tools: tools.map(({ id, section }) => ({ id, section: section.name })) };
 }
 
-export function reportText({ outcomes, tools, lacking }: InstallReport): string[] {
+export function formatInstallReport({ outcomes, tools, lacking }: InstallReport): string[] {
   const sections = new Map(tools.map(({ id, section }) => [id, section]));
-  const count = (state: Outcome['state']) => outcomes.filter((one) => one.state === state).length;
+  const count = (state: ShedInstallOutcome['state']) => outcomes.filter((one) => one.state === state).length;
   const [only] = outcomes;
   return [
     ...outcomes
       .flatMap(({ added }) => added)
       .flatMap((one) => [
-        `Installed ${labelOf(one)} from ${shedHost(one.shed)}, with ${counted(one.tools.length, 'tool')}.`,
+        `Installed ${formatRepositoryLabel(one)} from ${shedHost(one.shed)}, with ${pluralise(one.tools.length, 'tool')}.`,
         ...one.tools.filter((id) => sections.has(id)).map((id) => `  ${id} is in the section "${sections.get(id)}".`),
         ...one.tables.map((table) => `  The data table ${table} is new.`),
         ...one.notes.map((note) => `  ${note}`),
@@ -160,24 +181,27 @@ export function reportText({ outcomes, tools, lacking }: InstallReport): string[
  * Returns the installed revisions that match `OWNER/NAME[@REVISION]`.
  * @throws `shed/bad-name`, `shed/not-installed`
  */
-export function installedAs(
+export function findInstalledRevisions(
   all: readonly InstalledRepository[],
   text: string,
   shed: string | undefined,
 ): InstalledRepository[] {
-  const named = readName(text);
+  const named = parseRepositoryName(text);
   if (named === undefined) throw shedErrors('bad-name', { text });
   const found = all
     .filter(({ owner, name }) => owner === named.owner && name === named.name)
     .filter(({ revision }) => named.revision === undefined || revision === named.revision)
-    .filter((one) => shed === undefined || shedHost(one.shed) === shedHost(shedOf(shed)));
+    .filter((one) => shed === undefined || shedHost(one.shed) === shedHost(parseShedOrigin(shed)));
   if (found.length === 0) throw shedErrors('not-installed', { repository: text });
   return found;
 }
 
 /** Builds an install request for the newest revision of each repository. */
-export function updatesOf(installed: readonly InstalledRepository[], withDependencies: boolean): Wish[] {
-  const newest = new Map(installed.map((one) => [keyOf(one), one]));
+export function buildShedUpdateRequests(
+  installed: readonly InstalledRepository[],
+  withDependencies: boolean,
+): RepositoryInstallRequest[] {
+  const newest = new Map(installed.map((one) => [getShedRepositoryKey(one), one]));
   return Array.from(newest.values(), ({ shed, owner, name, section }) => {
     return { shed, owner, name, section, withDependencies };
   });

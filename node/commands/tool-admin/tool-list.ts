@@ -1,11 +1,11 @@
 /** Builds and formats the output of `galaxy-node tool list`, grouped by section. */
-import { loaded } from '../../toolbox/loaded.js';
+import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { ToolProblem } from '../../toolbox/problem.js';
-import type { Resolution } from '../../toolbox/requirements/requirements.js';
-import { missingNames } from './tool-show.js';
+import type { RequirementResolution } from '../../toolbox/requirements/requirements.js';
+import { listMissingRequirements } from './tool-show.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
-export interface ToolLine {
+export interface ToolListRow {
   id: string;
   version: string;
   name: string;
@@ -21,7 +21,7 @@ export interface ToolLine {
 }
 
 export interface ToolList {
-  tools: ToolLine[];
+  tools: ToolListRow[];
   problems: ToolProblem[];
 }
 
@@ -37,23 +37,23 @@ export function listTools({ toolbox, resolver, origin }: OfflineToolbox): ToolLi
     origin: origin(tool.file),
     hidden: tool.hidden,
     file: tool.file,
-    ...programsOf(resolver.resolve(loaded(tool))),
+    ...programsOf(resolver.resolve(asLoadedTool(tool))),
   }));
   tools.sort((a, b) => place(a.section) - place(b.section) || (a.id < b.id ? -1 : 1));
   return { tools, problems: toolbox.problems() };
 }
 
-function programsOf(resolution: Resolution): Pick<ToolLine, 'missing' | 'programsFrom'> {
+function programsOf(resolution: RequirementResolution): Pick<ToolListRow, 'missing' | 'programsFrom'> {
   const { container, packages } = resolution;
   const programsFrom = [
     ...(container === undefined ? [] : [container.engine]),
     ...(packages.some(({ by }) => by === 'conda') ? ['conda'] : []),
     ...(packages.some(({ by }) => by === 'environment') ? ['tools.environment'] : []),
   ];
-  return { missing: missingNames(resolution), programsFrom };
+  return { missing: listMissingRequirements(resolution), programsFrom };
 }
 
-export function listText({ tools, problems }: ToolList): string[] {
+export function formatToolList({ tools, problems }: ToolList): string[] {
   const lines: string[] = [];
   const width = Math.min(36, Math.max(0, ...tools.map(({ id }) => id.length)));
   let section: string | undefined;

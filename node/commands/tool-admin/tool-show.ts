@@ -1,12 +1,12 @@
 /** Builds and formats the output of `galaxy-node tool show`: a tool's parameters, outputs and packages. */
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { type LoadedParameter, loaded } from '../../toolbox/loaded.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { asLoadedTool, type LoadedParameter } from '../../toolbox/loaded.js';
 import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
-import type { Resolution } from '../../toolbox/requirements/requirements.js';
+import type { RequirementResolution } from '../../toolbox/requirements/requirements.js';
 import type { ResolvedPackage } from '../../toolbox/tool.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
-export interface ShownTool {
+export interface ToolShowReport {
   id: string;
   version: string;
   versions: string[];
@@ -18,7 +18,7 @@ export interface ShownTool {
   profile: string;
   inputs: ShownParameter[];
   outputs: { name: string; kind: string; format: string; label: string | null }[];
-  packages: Resolution['packages'];
+  packages: RequirementResolution['packages'];
   container: string | null;
   /** How the tool's container image was found. */
   imageFrom?: ImageSource;
@@ -38,14 +38,14 @@ interface ShownParameter {
   detail: string;
 }
 
-export function describeShown(
+export function buildToolShowReport(
   { toolbox, resolver, origin }: OfflineToolbox,
   id: string,
   version: string | undefined,
-): ShownTool | undefined {
+): ToolShowReport | undefined {
   const found = toolbox.tool(id, version);
   if (found === undefined) return undefined;
-  const tool = loaded(found);
+  const tool = asLoadedTool(found);
   const resolution = resolver.resolve(tool);
   const { packages, container, imageFrom, reasons = [] } = resolution;
   return {
@@ -66,7 +66,7 @@ export function describeShown(
     packages,
     container: container === undefined ? null : `${container.engine}: ${container.image}`,
     ...(imageFrom === undefined ? {} : { imageFrom }),
-    missing: missingNames(resolution),
+    missing: listMissingRequirements(resolution),
     reasons,
     tests: tool.tests.length,
     notes: tool.notes,
@@ -74,7 +74,7 @@ export function describeShown(
 }
 
 /** Returns the names of the missing packages, container engine or image that prevent a tool from running. */
-export function missingNames({ missing, missingEngine, missingImage }: Resolution): string[] {
+export function listMissingRequirements({ missing, missingEngine, missingImage }: RequirementResolution): string[] {
   return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
 }
 
@@ -86,12 +86,12 @@ const IMAGE_SOURCES: Record<ImageSource, string> = {
   registry: 'the image is fetched by the first job that needs it',
 };
 
-export function shownText(tool: ShownTool): string[] {
+export function formatToolShowReport(tool: ToolShowReport): string[] {
   const lines = [
     `${tool.name} ${tool.description}`.trim(),
     `  id        ${tool.id}, version ${tool.version}${tool.versions.length > 1 ? ` (also ${tool.versions.filter((one) => one !== tool.version).join(', ')})` : ''}`,
     `  section   ${tool.section}`,
-    `  wrapper   ${tool.file} (${tool.origin}, profile ${tool.profile}, ${counted(tool.tests, 'test')})`,
+    `  wrapper   ${tool.file} (${tool.origin}, profile ${tool.profile}, ${pluralise(tool.tests, 'test')})`,
   ];
   lines.push('Inputs');
   if (tool.inputs.length === 0) lines.push('  none');
@@ -117,7 +117,9 @@ export function shownText(tool: ShownTool): string[] {
   for (const name of others) lines.push(`  ${name}  NOT INSTALLED`);
   for (const reason of tool.reasons ?? []) lines.push(`  ${reason}`);
   if (tool.missing.length > 0) {
-    lines.push('  Install what is missing, or configure tools.environment or tools.container (docs/TOOLS.md).');
+    lines.push(
+      '  Install what is missing, or configure tools.environment or tools.container (docs/reference/wrappers.md).',
+    );
   }
   if (tool.notes.length > 0) lines.push('Wrapper features that this node ignores');
   for (const { line, message } of tool.notes) lines.push(`  line ${line}: ${message}`);

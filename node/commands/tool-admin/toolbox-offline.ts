@@ -12,17 +12,17 @@ import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
 import { defineSampleTables } from '../../toolbox/data-tables/sample-tables.js';
 import type { ToolProblem } from '../../toolbox/problem.js';
-import { jobPath } from '../../toolbox/requirements/job-path.js';
-import { createPrograms, type ProgramOptions } from '../../toolbox/requirements/programs.js';
+import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
+import { createRequirementResolver, type ToolDependencyOptions } from '../../toolbox/requirements/programs.js';
 import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
-import { BUNDLED_TOOLS, createToolbox } from '../../toolbox/toolbox.js';
+import { BUNDLED_TOOLS_FOLDER, createToolbox } from '../../toolbox/toolbox.js';
 import { DATA_MANAGERS_SECTION } from '../../toolbox/wrapper/data-manager-conf.js';
-import { installTools, placeInSection } from '../../toolbox/wrapper/install.js';
-import { outside } from '../../toolbox/wrapper/sources.js';
-import { mergedSections, OTHER_SECTION, readSections } from '../../toolbox/wrapper/tool-folder.js';
-import { type Lacking, lackingOf } from './lacking.js';
+import { installTools, moveToolsToSection } from '../../toolbox/wrapper/install.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import { DEFAULT_PANEL_SECTION, mergePanelSections, readSections } from '../../toolbox/wrapper/tool-folder.js';
+import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
 export interface OfflineToolbox {
   toolbox: Toolbox;
@@ -33,7 +33,7 @@ export interface OfflineToolbox {
 
 /** Opens a data folder's toolbox read-only, since a node may be running on the folder. */
 export async function openToolbox(
-  options: Pick<NodeOptions, 'tools.folders'> & ProgramOptions,
+  options: Pick<NodeOptions, 'tools.folders'> & ToolDependencyOptions,
   folder: string,
   log: Logger,
 ): Promise<OfflineToolbox> {
@@ -49,15 +49,19 @@ export async function openToolbox(
     resolver,
     origin: (file) => {
       const path = resolve(file);
-      if (!outside(installed, path)) return 'installed';
-      return configured.some((place) => !outside(resolve(place), path)) ? 'configured' : 'bundled';
+      if (!isOutsideFolder(installed, path)) return 'installed';
+      return configured.some((place) => !isOutsideFolder(resolve(place), path)) ? 'configured' : 'bundled';
     },
   };
 }
 
-async function resolverOf(options: ProgramOptions, log: Logger, dataFolder: string): Promise<RequirementResolver> {
-  const machine = { path: jobPath(), environment: process.env, dataFolder };
-  const { programs, stock } = createPrograms({ clock: systemClock, log }, options, machine);
+async function resolverOf(
+  options: ToolDependencyOptions,
+  log: Logger,
+  dataFolder: string,
+): Promise<RequirementResolver> {
+  const machine = { path: getJobSearchPath(), environment: process.env, dataFolder };
+  const { programs, stock } = createRequirementResolver({ clock: systemClock, log }, options, machine);
   await stock.look();
   return programs;
 }
@@ -71,41 +75,41 @@ export interface InstalledTools {
   /** Names of the data tables that this installation defined. */
   tables: string[];
   /** Unmet requirements of the installed tools. */
-  lacking: Lacking[];
+  lacking: UnmetToolRequirement[];
 }
 
 /** Settings needed to define data tables and report unmet requirements after an installation. */
-export interface InstallSurroundings {
-  options: ProgramOptions & Partial<Pick<NodeOptions, 'tools.dataTables'>>;
+export interface LocalToolInstallContext {
+  options: ToolDependencyOptions & Partial<Pick<NodeOptions, 'tools.dataTables'>>;
   /** Path of the `tool-data` folder in the data folder. */
   toolData: string;
 }
 
 /** Copies the wrappers at `source` into `tools`, the data folder's folder of installed tools. */
-export async function installOffline(
+export async function installLocalWrappers(
   source: string,
   tools: string,
   section: string | undefined,
   log: Logger,
-  context?: InstallSurroundings,
+  context?: LocalToolInstallContext,
 ): Promise<InstalledTools> {
   const installed = await installTools({ datatypes: createDatatypes(), log }, source, tools);
   const { folder, replaced, tools: copied, refused, sampleTables } = installed;
   const ids = [...new Set(copied.map(({ id }) => id))];
-  if (section !== undefined) await placeInSection(tools, ids, section);
+  if (section !== undefined) await moveToolsToSection(tools, ids, section);
   // Include the bundled sections, so that a tool with a known id keeps its position in the tool panel.
-  const sections = mergedSections([...(await readSections(BUNDLED_TOOLS)), ...(await readSections(tools))]);
+  const sections = mergePanelSections([...(await readSections(BUNDLED_TOOLS_FOLDER)), ...(await readSections(tools))]);
   sections.push({ ...DATA_MANAGERS_SECTION, tools: copied.filter((one) => one.dataManager).map(({ id }) => id) });
-  const sectionOf = (id: string) => sections.findLast((one) => one.tools.includes(id)) ?? OTHER_SECTION;
+  const sectionOf = (id: string) => sections.findLast((one) => one.tools.includes(id)) ?? DEFAULT_PANEL_SECTION;
   let tables: string[] = [];
-  let lacking: Lacking[] = [];
+  let lacking: UnmetToolRequirement[] = [];
   if (context !== undefined) {
     const { toolData, options } = context;
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
     const adopted = options['tools.dataTables'];
     tables = defineSampleTables(sampleTables, toolData, basename(folder), adopted);
     const programs = await resolverOf(options, log, dirname(toolData));
-    lacking = lackingOf(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
+    lacking = findUnmetRequirements(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
   }
   return {
     folder,

@@ -5,17 +5,30 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createDataTables, type DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { within } from '../../toolbox/parameters/scope.js';
-import type { Installer, Wish } from '../../toolbox/shed/installer.js';
-import { keyOf, listedShed, MAIN_SHED, readToolId, revision, shedHost, shedOf } from '../../toolbox/shed/names.js';
-import type { Fetching } from '../../toolbox/shed/repository-files.js';
+import { followStatePath } from '../../toolbox/parameters/scope.js';
+import type { Installer, RepositoryInstallRequest } from '../../toolbox/shed/installer.js';
+import {
+  getShedRepositoryKey,
+  MAIN_TOOL_SHED_URL,
+  parseShedOrigin,
+  requireAllowedShed,
+  revision,
+  shedHost,
+  toolIdToRevisionSelector,
+} from '../../toolbox/shed/names.js';
+import type { RepositoryFetchOptions } from '../../toolbox/shed/repository-files.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import { allSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
-import { stateBeforeData } from '../../workflows/invocations/step-state.js';
-import { lackingVersion } from '../../workflows/missing.js';
-import { toolOfStep } from '../../workflows/step-model.js';
-import { parameterFinder } from '../../workflows/step-parameters.js';
-import { installEach, type NodeFolder, type Outcome, tablesOf } from './shed-offline.js';
+import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
+import { buildStateWithoutData } from '../../workflows/invocations/step-state.js';
+import { findMissingToolVersion } from '../../workflows/missing.js';
+import { resolveStepTool } from '../../workflows/step-model.js';
+import { createParameterFinder } from '../../workflows/step-parameters.js';
+import {
+  getDataTableLocations,
+  installRepositories,
+  type NodeFolder,
+  type ShedInstallOutcome,
+} from './shed-offline.js';
 import { openToolbox } from './toolbox-offline.js';
 
 export interface WorkflowReadiness {
@@ -28,12 +41,12 @@ export interface WorkflowReadiness {
   missingData: { table: string; value?: string; command: string }[];
 }
 
-export function toolsOf(definition: WorkflowDefinition, toolbox: Toolbox): Tool[] {
-  return [...new Set(allSteps(definition).flatMap((step) => installedFor(step, toolbox) ?? []))];
+export function getInstalledWorkflowTools(definition: WorkflowDefinition, toolbox: Toolbox): Tool[] {
+  return [...new Set(flattenWorkflowSteps(definition).flatMap((step) => installedFor(step, toolbox) ?? []))];
 }
 
 function installedFor(step: WorkflowStep, toolbox: Toolbox): Tool | undefined {
-  return toolOfStep(step, { toolbox, ownTool: () => undefined }).tool;
+  return resolveStepTool(step, { toolbox, ownTool: () => undefined }).tool;
 }
 
 /**
@@ -41,20 +54,22 @@ function installedFor(step: WorkflowStep, toolbox: Toolbox): Tool | undefined {
  * `listed` (or be the main one if that is empty). `mirror`, if given, replaces unlisted ones.
  * @throws `shed/not-listed`
  */
-export function plannedInstallations(
+export function planWorkflowToolInstalls(
   definition: WorkflowDefinition,
   toolbox: Toolbox,
   listed: readonly string[],
   mirror?: string,
-): Wish[] {
-  const planned = new Map<string, Wish>();
-  for (const step of allSteps(definition)) {
-    const id = lackingVersion(step, toolbox);
-    const named = id === undefined ? undefined : readToolId(id);
+): RepositoryInstallRequest[] {
+  const planned = new Map<string, RepositoryInstallRequest>();
+  for (const step of flattenWorkflowSteps(definition)) {
+    const id = findMissingToolVersion(step, toolbox);
+    const named = id === undefined ? undefined : toolIdToRevisionSelector(id);
     if (id === undefined || named === undefined || planned.get(id)?.revision) continue;
-    const isListed = listed.some((one) => shedHost(shedOf(one)) === shedHost(named.shed));
+    const isListed = listed.some((one) => shedHost(parseShedOrigin(one)) === shedHost(named.shed));
     const shed =
-      mirror && !isListed ? shedOf(mirror) : listedShed(named.shed, listed.length > 0 ? listed : [MAIN_SHED]);
+      mirror && !isListed
+        ? parseShedOrigin(mirror)
+        : requireAllowedShed(named.shed, listed.length > 0 ? listed : [MAIN_TOOL_SHED_URL]);
     const recorded = step.rest.tool_shed_repository;
     planned.set(id, {
       ...named,
@@ -70,36 +85,43 @@ export function plannedInstallations(
  * Installs the planned repositories. If a step's revision is unknown or outdated, uses the revision that has the tool
  * version.
  */
-export function installPlanned(installer: Installer, planned: readonly Wish[], fetching: Fetching): Promise<Outcome[]> {
-  const hasTool = async (request: Wish, at: string) => {
+export function installWorkflowTools(
+  installer: Installer,
+  planned: readonly RepositoryInstallRequest[],
+  fetching: RepositoryFetchOptions,
+): Promise<ShedInstallOutcome[]> {
+  const hasTool = async (request: RepositoryInstallRequest, at: string) => {
     const info = await installer.client.info({ ...request, revision: at }, fetching.signal).catch((error: unknown) => {
       if (!isDomainError(error, 'shed/no-revision')) throw error;
     });
     return info?.tools.some(({ id, version }) => id === request.tool?.id && version === request.tool.version);
   };
-  const install = async (request: Wish) => {
+  const install = async (request: RepositoryInstallRequest) => {
     if (request.revision === undefined || (await hasTool(request, request.revision)))
       return installer.install(request, fetching);
     fetching.say(
-      `${keyOf(request)} has no revision ${request.revision} with ${request.tool?.id} ${request.tool?.version}; looking for one that has it.`,
+      `${getShedRepositoryKey(request)} has no revision ${request.revision} with ${request.tool?.id} ${request.tool?.version}; looking for one that has it.`,
     );
     return installer.install({ ...request, revision: undefined }, fetching);
   };
-  return installEach(
+  return installRepositories(
     { install },
     planned.map((request) => ({ wish: request })),
     fetching,
   );
 }
 
-export async function readinessOf(definition: WorkflowDefinition, place: NodeFolder): Promise<WorkflowReadiness> {
+export async function checkWorkflowReadiness(
+  definition: WorkflowDefinition,
+  place: NodeFolder,
+): Promise<WorkflowReadiness> {
   const { toolbox, resolver } = await openToolbox(place.options, place.folder, silentLogger);
-  const tables = createDataTables(tablesOf(place));
-  const [steps, tools] = [allSteps(definition), toolsOf(definition, toolbox)];
+  const tables = createDataTables(getDataTableLocations(place));
+  const [steps, tools] = [flattenWorkflowSteps(definition), getInstalledWorkflowTools(definition, toolbox)];
   const packages = tools.flatMap((tool) => (tool.bundled ? [] : resolver.resolve(tool).packages));
   const data = steps.flatMap((step) => missingData(step, toolbox, tables));
   return {
-    missingTools: [...new Set(steps.flatMap((step) => lackingVersion(step, toolbox) ?? []))],
+    missingTools: [...new Set(steps.flatMap((step) => findMissingToolVersion(step, toolbox) ?? []))],
     missingPrograms: tools.flatMap((tool) => {
       const reason = resolver.lacks(tool);
       return reason === undefined ? [] : [{ tool: tool.id, reason }];
@@ -118,14 +140,19 @@ export async function readinessOf(definition: WorkflowDefinition, place: NodeFol
 function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): WorkflowReadiness['missingData'] {
   const tool = installedFor(step, toolbox);
   if (tool === undefined) return [];
-  const state = stateBeforeData(step.state, {}, new Map(step.connections.map(({ input }) => [input, []])), tool.inputs);
+  const state = buildStateWithoutData(
+    step.state,
+    {},
+    new Map(step.connections.map(({ input }) => [input, []])),
+    tool.inputs,
+  );
   const context = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '', tables };
-  const finder = parameterFinder(tool.inputs, state);
+  const finder = createParameterFinder(tool.inputs, state);
   return Object.keys(toolbox.expand(tool, state, context).errors).flatMap((path) => {
     const source = (finder(path)[0] as LoadedParameter | undefined)?.dynamic?.source;
     if (source?.kind !== 'table') return [];
     const { rows = [], columns = new Map([['value', 0]]) } = tables.table(source.table) ?? {};
-    const values = [state[path] ?? within(state, path.split('|'))]
+    const values = [state[path] ?? followStatePath(state, path.split('|'))]
       .flat()
       .filter((one) => typeof one === 'string' && one !== '')
       .map(String);
@@ -149,14 +176,14 @@ function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): 
   });
 }
 
-export function missingText(missing: Partial<WorkflowReadiness>): string[] {
+export function formatMissingDependencies(missing: Partial<WorkflowReadiness>): string[] {
   const { missingTools = [], missingPrograms = [], missingData: data = [] } = missing;
   return [
     ...missingTools.map((id) => `Still missing: the tool ${id}`),
     ...missingPrograms.map(({ tool, reason }) => `Still missing for ${tool}: ${reason}.`),
     ...(missingPrograms.length > 0
       ? [
-          '  `galaxy-node workflow install FILE` installs programs from tools.condaChannels; docs/TOOLS.md has other ways.',
+          '  `galaxy-node workflow install FILE` installs programs from tools.condaChannels; docs/reference/wrappers.md has other ways.',
         ]
       : []),
     ...data.flatMap(({ table, value, command }) => [
@@ -169,9 +196,9 @@ export function missingText(missing: Partial<WorkflowReadiness>): string[] {
 /**
  * Formats a workflow's readiness. `isExact` is false if an environment failed, so other program versions would be used.
  */
-export function readinessText(readiness: WorkflowReadiness, isExact: boolean): string[] {
+export function formatWorkflowReadiness(readiness: WorkflowReadiness, isExact: boolean): string[] {
   const { fromPath } = readiness;
-  const problems = missingText(readiness);
+  const problems = formatMissingDependencies(readiness);
   const summary = isExact
     ? 'The workflow is ready to run.'
     : 'The workflow can run, but the exact program versions could not be installed. Use --no-programs to accept the existing ones.';

@@ -7,25 +7,25 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
 import { splitLines } from '../../toolbox/cheetah/string-methods.js';
 import type { Assertion } from '../../toolbox/wrapper/test-case.js';
-import { flag } from '../../toolbox/wrapper/wrapper-xml.js';
-import { archiveMembers } from './archive.js';
-import { BoundsFault, checkBounds, negated } from './bounds.js';
-import { escaped, Pattern, PatternFault } from './pattern.js';
-import { ContentFault, linesOf, ProducedFile } from './produced.js';
-import { findAll, parseOutputXml, type XmlNode, XmlTestFault, xmlText } from './xml-path.js';
+import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
+import { listArchiveMembersSync } from './archive.js';
+import { checkAssertionBounds, InvalidAssertionBoundError, isAssertionNegated } from './bounds.js';
+import { escapeTestRegex, TestRegexError, ToolTestRegex } from './pattern.js';
+import { splitTestLines, ToolTestFile, UnreadableTestFileError } from './test-file.js';
+import { findXmlElements, parseOutputXml, serializeXmlNode, XmlAssertionError, type XmlNode } from './xml-path.js';
 
-export interface Asserted {
+export interface AssertionResults {
   problems: string[];
   /** The unsupported assertions that were skipped, each with the reason. */
   notRun: string[];
 }
 
 type Attributes = Readonly<Record<string, string>>;
-type Check = (file: ProducedFile, attributes: Attributes, children: readonly Assertion[]) => string[];
+type Check = (file: ToolTestFile, attributes: Attributes, children: readonly Assertion[]) => string[];
 
 /** Checks all assertions against a file. Nested assertions apply to the content that their parent selected. */
-export function checkAssertions(file: ProducedFile, assertions: readonly Assertion[]): Asserted {
-  const all: Asserted = { problems: [], notRun: [] };
+export function checkAssertions(file: ToolTestFile, assertions: readonly Assertion[]): AssertionResults {
+  const all: AssertionResults = { problems: [], notRun: [] };
   for (const { name, attributes, children } of assertions) {
     const needed =
       findMissingLibrary(name) ??
@@ -45,21 +45,21 @@ export function checkAssertions(file: ProducedFile, assertions: readonly Asserti
   return all;
 }
 
-export function assertionNames(): string[] {
+export function listSupportedAssertions(): string[] {
   return [...CHECKS.keys()];
 }
 
-function run(name: string, file: ProducedFile, attributes: Attributes, children: readonly Assertion[]) {
+function run(name: string, file: ToolTestFile, attributes: Attributes, children: readonly Assertion[]) {
   const check = CHECKS.get(name);
   return check ? check(file, attributes, children) : [`this assertion type is not supported`];
 }
 
 function isFault(error: unknown): error is Error {
   return (
-    error instanceof ContentFault ||
-    error instanceof PatternFault ||
-    error instanceof BoundsFault ||
-    error instanceof XmlTestFault
+    error instanceof UnreadableTestFileError ||
+    error instanceof TestRegexError ||
+    error instanceof InvalidAssertionBoundError ||
+    error instanceof XmlAssertionError
   );
 }
 
@@ -97,7 +97,7 @@ function required(name: string, attributes: Attributes): string | undefined {
 
 /** Checks an occurrence count against the assertion's bounds. The default is at least one. */
 function checkCount(found: number, what: string, attributes: Attributes): string[] {
-  const wrong = checkBounds(found, what, attributes, { least: 1 });
+  const wrong = checkAssertionBounds(found, what, attributes, { least: 1 });
   return wrong === undefined ? [] : [wrong];
 }
 
@@ -108,28 +108,38 @@ const CHECKS = new Map<string, Check>(
     has_text: ({ text }, attributes) => checkCount(occurrences(text, attributes.text ?? ''), 'occurrences', attributes),
     not_has_text: (file, { text = '' }) => one(file.text.includes(text) ? 'the text was found' : undefined),
     has_text_matching: ({ text }, attributes) =>
-      checkCount(new Pattern(attributes.expression ?? '').count(text), 'matches', attributes),
+      checkCount(new ToolTestRegex(attributes.expression ?? '').count(text), 'matches', attributes),
     has_line: ({ text }, attributes) =>
       checkCount(
-        new Pattern(`^${escaped(attributes.line ?? '')}$`, { multiline: true }).count(text),
+        new ToolTestRegex(`^${escapeTestRegex(attributes.line ?? '')}$`, { multiline: true }).count(text),
         'lines',
         attributes,
       ),
     has_line_matching: ({ text }, attributes) =>
-      checkCount(new Pattern(`^${attributes.expression ?? ''}$`, { multiline: true }).count(text), 'lines', attributes),
-    has_n_lines: ({ text }, attributes) => one(checkBounds(splitLines(text).length, 'lines', attributes)),
+      checkCount(
+        new ToolTestRegex(`^${attributes.expression ?? ''}$`, { multiline: true }).count(text),
+        'lines',
+        attributes,
+      ),
+    has_n_lines: ({ text }, attributes) => one(checkAssertionBounds(splitLines(text).length, 'lines', attributes)),
     has_n_columns: ({ text }, attributes) => one(columns(text, attributes)),
     has_size: ({ size }, attributes) =>
-      one(checkBounds(size, 'bytes', attributes, { exact: attributes.size === undefined ? 'value' : 'size' })),
+      one(checkAssertionBounds(size, 'bytes', attributes, { exact: attributes.size === undefined ? 'value' : 'size' })),
     has_archive_member: archiveMember,
     is_valid_xml: ({ text }) => {
       parseOutputXml(text);
       return [];
     },
     has_element_with_path: ({ text }, attributes) =>
-      checkCount(findAll(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes),
+      checkCount(findXmlElements(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes),
     has_n_elements_with_path: ({ text }, attributes) =>
-      one(checkBounds(findAll(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes)),
+      one(
+        checkAssertionBounds(
+          findXmlElements(parseOutputXml(text), attributes.path ?? '').length,
+          'elements',
+          attributes,
+        ),
+      ),
     element_text: ({ text }, { path = '' }, children) =>
       inside(requireElement(text, path).text, `the text of ${path}`, children),
     element_text_is: ({ text }, { path = '', text: wanted = '', negate }) =>
@@ -155,59 +165,59 @@ function occurrences(text: string, wanted: string): number {
 function columns(text: string, attributes: Attributes): string | undefined {
   const { comment = '' } = attributes;
   const separator = (attributes.sep ?? '\t').replace(/\\t/g, '\t');
-  const line = linesOf(text).find((candidate) => candidate !== '' && !comment.includes(candidate[0] ?? ''));
-  return checkBounds((line ?? '').split(separator).length, 'columns', attributes);
+  const line = splitTestLines(text).find((candidate) => candidate !== '' && !comment.includes(candidate[0] ?? ''));
+  return checkAssertionBounds((line ?? '').split(separator).length, 'columns', attributes);
 }
 
-function archiveMember(file: ProducedFile, attributes: Attributes, children: readonly Assertion[]): string[] {
-  const members = archiveMembers(file.bytes, file.name);
+function archiveMember(file: ToolTestFile, attributes: Attributes, children: readonly Assertion[]): string[] {
+  const members = listArchiveMembersSync(file.bytes, file.name);
   if (members === undefined) return ['the output is neither a zip nor a tar archive'];
-  const pattern = new Pattern(attributes.path ?? '');
+  const pattern = new ToolTestRegex(attributes.path ?? '');
   const found = members.filter(({ name }) => pattern.matches(name)).sort((a, b) => (a.name < b.name ? -1 : 1));
   const wrong = checkCount(found.length, 'members', attributes);
-  if (wrong.length > 0 || children.length === 0 || negated(attributes)) return wrong;
-  const chosen = flag(attributes.all, false) ? found : found.slice(0, 1);
-  return chosen.flatMap(({ name, bytes }) => within(new ProducedFile(bytes(), name), children));
+  if (wrong.length > 0 || children.length === 0 || isAssertionNegated(attributes)) return wrong;
+  const chosen = parseXmlBoolean(attributes.all, false) ? found : found.slice(0, 1);
+  return chosen.flatMap(({ name, bytes }) => within(new ToolTestFile(bytes(), name), children));
 }
 
 function inside(text: string, name: string, children: readonly Assertion[]): string[] {
-  return within(new ProducedFile(Buffer.from(text), name), children);
+  return within(new ToolTestFile(Buffer.from(text), name), children);
 }
 
-function within(file: ProducedFile, children: readonly Assertion[]): string[] {
+function within(file: ToolTestFile, children: readonly Assertion[]): string[] {
   return checkAssertions(file, children).problems.map((problem) => `${file.name}: ${problem}`);
 }
 
 function requireElement(text: string, path: string): XmlNode {
-  const [first] = findAll(parseOutputXml(text), path);
-  if (first === undefined) throw new XmlTestFault(`there is no element ${path}`);
+  const [first] = findXmlElements(parseOutputXml(text), path);
+  if (first === undefined) throw new XmlAssertionError(`there is no element ${path}`);
   return first;
 }
 
 function requireAttribute(text: string, path: string, attribute: string): string {
   const value = requireElement(text, path).attributes[attribute];
-  if (value === undefined) throw new XmlTestFault(`${path} has no attribute ${attribute}`);
+  if (value === undefined) throw new XmlAssertionError(`${path} has no attribute ${attribute}`);
   return value;
 }
 
 function checkEquals(found: string, wanted: string, how: { negate: string | undefined }): string[] {
-  if ((found === wanted) !== negated({ negate: how.negate ?? '' })) return [];
+  if ((found === wanted) !== isAssertionNegated({ negate: how.negate ?? '' })) return [];
   return [`the actual value is "${found.slice(0, 200)}"`];
 }
 
 function matches(found: string, expression: string, how: { negate: string | undefined }): string[] {
-  if (new Pattern(expression).matches(found) !== negated({ negate: how.negate ?? '' })) return [];
+  if (new ToolTestRegex(expression).matches(found) !== isAssertionNegated({ negate: how.negate ?? '' })) return [];
   return [`the actual value is "${found.slice(0, 200)}"`];
 }
 
-function xmlElement({ text }: ProducedFile, attributes: Attributes, children: readonly Assertion[]): string[] {
-  const found = findAll(parseOutputXml(text), attributes.path ?? '');
+function xmlElement({ text }: ToolTestFile, attributes: Attributes, children: readonly Assertion[]): string[] {
+  const found = findXmlElements(parseOutputXml(text), attributes.path ?? '');
   const wrong = checkCount(found.length, 'elements', attributes);
-  if (wrong.length > 0 || children.length === 0 || negated(attributes)) return wrong;
+  if (wrong.length > 0 || children.length === 0 || isAssertionNegated(attributes)) return wrong;
   const { attribute } = attributes;
-  const chosen = flag(attributes.all, false) ? found : found.slice(0, 1);
+  const chosen = parseXmlBoolean(attributes.all, false) ? found : found.slice(0, 1);
   return chosen.flatMap((node) => {
-    const held = attribute === undefined || attribute === '' ? xmlText(node) : node.attributes[attribute];
+    const held = attribute === undefined || attribute === '' ? serializeXmlNode(node) : node.attributes[attribute];
     return held === undefined ? [`there is no attribute ${attribute}`] : inside(held, attributes.path ?? '', children);
   });
 }
@@ -217,7 +227,7 @@ function properties(text: string, property: string): JsonValue[] {
   try {
     root = JSON.parse(text) as JsonValue;
   } catch (error) {
-    throw new ContentFault(`the output is not valid JSON: ${(error as Error).message}`);
+    throw new UnreadableTestFileError(`the output is not valid JSON: ${(error as Error).message}`);
   }
   const found: JsonValue[] = [];
   const open = [root];

@@ -6,7 +6,7 @@
 const UNITS = ['', 'k', 'M', 'G', 'T', 'P', 'E'];
 
 /** Parses a number with an optional unit suffix. Returns undefined if the text is not a number. */
-export function amount(text: string | undefined): number | undefined {
+export function parseSuffixedNumber(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const found = /^\s*([+-]?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)\s*([kKMGTPE]?)(i?)[bB]?\s*$/.exec(text);
   if (!found) return undefined;
@@ -14,13 +14,13 @@ export function amount(text: string | undefined): number | undefined {
   return Number(found[1]) * (found[3] ? 1024 : 1000) ** UNITS.indexOf(unit);
 }
 
-export class BoundsFault extends Error {}
+export class InvalidAssertionBoundError extends Error {}
 
 /**
  * Returns a failure message if `found` violates the bounds in `attributes`. `what` is the unit, such as "lines".
  * `options.least` is the minimum when no bound is given.
  */
-export function checkBounds(
+export function checkAssertionBounds(
   found: number,
   what: string,
   attributes: Readonly<Record<string, string>>,
@@ -29,8 +29,8 @@ export function checkBounds(
   const read = (name: string): number | undefined => {
     const text = attributes[name];
     if (text === undefined || text.trim() === '') return undefined;
-    const number = amount(text);
-    if (number === undefined) throw new BoundsFault(`${name}="${text}" is not a number`);
+    const number = parseSuffixedNumber(text);
+    if (number === undefined) throw new InvalidAssertionBoundError(`${name}="${text}" is not a number`);
     return number;
   };
   const n = options.exact === undefined ? read('n') : (read(options.exact) ?? read('n'));
@@ -43,11 +43,11 @@ export function checkBounds(
     conditions.push([found >= options.least, `at least ${options.least}`]);
   }
   const ok = conditions.every(([holds]) => holds);
-  if (negated(attributes) === !ok) return undefined;
+  if (isAssertionNegated(attributes) === !ok) return undefined;
   const words = conditions.map(([, description]) => description).join(' and ');
-  return `the number of ${what} is ${found}, but ${negated(attributes) ? 'must not be' : 'must be'} ${words}`;
+  return `the number of ${what} is ${found}, but ${isAssertionNegated(attributes) ? 'must not be' : 'must be'} ${words}`;
 }
 
-export function negated(attributes: Readonly<Record<string, string>>): boolean {
+export function isAssertionNegated(attributes: Readonly<Record<string, string>>): boolean {
   return ['true', 'yes', 'on', '1'].includes((attributes.negate ?? '').trim().toLowerCase());
 }

@@ -4,32 +4,39 @@
  */
 
 import { createHash, getHashes } from 'node:crypto';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { TestExpectation } from '../../toolbox/wrapper/test-case.js';
 import { diffLines } from './line-diff.js';
-import { Pattern, PatternFault } from './pattern.js';
-import { ContentFault, type ProducedFile } from './produced.js';
+import { TestRegexError, ToolTestRegex } from './pattern.js';
+import { type ToolTestFile, UnreadableTestFileError } from './test-file.js';
 
-export type Comparison = Pick<TestExpectation, 'compare' | 'linesDiff' | 'delta' | 'deltaFrac' | 'sort' | 'decompress'>;
+export type FileComparisonOptions = Pick<
+  TestExpectation,
+  'compare' | 'linesDiff' | 'delta' | 'deltaFrac' | 'sort' | 'decompress'
+>;
 
-export interface Compared {
+export interface FileComparisonResult {
   problem?: string;
   /** Describes a missing dependency that prevented the comparison from running. */
   needs?: string;
 }
 
-export function compareFiles(expected: ProducedFile, produced: ProducedFile, options: Comparison): Compared {
+export function compareFiles(
+  expected: ToolTestFile,
+  produced: ToolTestFile,
+  options: FileComparisonOptions,
+): FileComparisonResult {
   try {
     const problem = COMPARE[options.compare]?.(expected, produced, options);
     if (options.compare === 'image_diff') return { needs: 'compare="image_diff" needs an image library' };
     return problem === undefined ? {} : { problem };
   } catch (error) {
-    if (error instanceof ContentFault || error instanceof PatternFault) return { problem: error.message };
+    if (error instanceof UnreadableTestFileError || error instanceof TestRegexError) return { problem: error.message };
     throw error;
   }
 }
 
-type Compare = (expected: ProducedFile, produced: ProducedFile, options: Comparison) => string | undefined;
+type Compare = (expected: ToolTestFile, produced: ToolTestFile, options: FileComparisonOptions) => string | undefined;
 
 const COMPARE: Record<string, Compare> = {
   diff,
@@ -39,7 +46,7 @@ const COMPARE: Record<string, Compare> = {
   re_match_multiline: matchWhole,
 };
 
-function diff(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+function diff(expected: ToolTestFile, produced: ToolTestFile, options: FileComparisonOptions): string | undefined {
   if (expected.bytes.equals(produced.bytes)) return undefined;
   const [left, right] = decompressIfRequested(expected, produced, options);
   if (left.bytes.equals(right.bytes)) return undefined;
@@ -50,7 +57,7 @@ function diff(expected: ProducedFile, produced: ProducedFile, options: Compariso
   const { changed, excerpt } = diffLines(sorted(left.lines, options), sorted(right.lines, options));
   if (changed <= options.linesDiff) return undefined;
   const allowed = options.linesDiff > 0 ? ` (${options.linesDiff} allowed)` : '';
-  return [`${produced.name} differs from ${expected.name} in ${counted(changed, 'line')}${allowed}`, ...excerpt].join(
+  return [`${produced.name} differs from ${expected.name} in ${pluralise(changed, 'line')}${allowed}`, ...excerpt].join(
     '\n',
   );
 }
@@ -58,17 +65,17 @@ function diff(expected: ProducedFile, produced: ProducedFile, options: Compariso
 /** Keywords of PDF metadata lines, which may differ between runs that draw the same page. */
 const PDF_MAY_DIFFER = ['description', 'createdate', 'creationdate', 'moddate', 'id', 'producer', 'creator'];
 
-function pdf(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+function pdf(expected: ToolTestFile, produced: ToolTestFile, options: FileComparisonOptions): string | undefined {
   const { edits, excerpt } = diffLines(sorted(expected.lines, options), sorted(produced.lines, options));
   const wrong = edits.filter((line) => !PDF_MAY_DIFFER.some((word) => line.toLowerCase().includes(word)));
   if (edits.length <= options.linesDiff || wrong.length <= options.linesDiff) return undefined;
   return [
-    `${produced.name} differs from ${expected.name} in ${counted(wrong.length, 'line')} other than PDF metadata`,
+    `${produced.name} differs from ${expected.name} in ${pluralise(wrong.length, 'line')} other than PDF metadata`,
     ...excerpt,
   ].join('\n');
 }
 
-function similarSize(expected: ProducedFile, produced: ProducedFile, { delta, deltaFrac }: Comparison) {
+function similarSize(expected: ToolTestFile, produced: ToolTestFile, { delta, deltaFrac }: FileComparisonOptions) {
   const difference = Math.abs(expected.size - produced.size);
   const sizes = `${produced.name} has ${produced.size} bytes, ${expected.name} ${expected.size}`;
   if (difference > delta) return `${sizes}: they differ by more than ${delta}`;
@@ -79,37 +86,45 @@ function similarSize(expected: ProducedFile, produced: ProducedFile, { delta, de
 }
 
 /** Checks that every line of the expected file occurs in the output. */
-function contains(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+function contains(expected: ToolTestFile, produced: ToolTestFile, options: FileComparisonOptions): string | undefined {
   const [left, right] = decompressIfRequested(expected, produced, options);
   const missing = left.lines.filter((line) => !right.text.includes(line));
   if (missing.length <= options.linesDiff) return undefined;
-  return [`${produced.name} lacks ${counted(missing.length, 'line')} of ${expected.name}`, ...excerpt(missing)].join(
+  return [`${produced.name} lacks ${pluralise(missing.length, 'line')} of ${expected.name}`, ...excerpt(missing)].join(
     '\n',
   );
 }
 
 /** Matches each output line against the regular expression on the same line of the expected file. */
-function matchLines(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+function matchLines(
+  expected: ToolTestFile,
+  produced: ToolTestFile,
+  options: FileComparisonOptions,
+): string | undefined {
   const [left, right] = decompressIfRequested(expected, produced, options);
   const patterns = sorted(left.lines, options);
   const lines = sorted(right.lines, options);
   if (patterns.length !== lines.length) {
-    return `${produced.name} has ${counted(lines.length, 'line')}, ${expected.name} has ${counted(patterns.length, 'pattern')}`;
+    return `${produced.name} has ${pluralise(lines.length, 'line')}, ${expected.name} has ${pluralise(patterns.length, 'pattern')}`;
   }
   const wrong = patterns.flatMap((pattern, index) => {
     const line = lines[index] ?? '';
-    return pattern === line || new Pattern(pattern).matches(line) ? [] : [pattern, `${line} (line ${index + 1})`];
+    return pattern === line || new ToolTestRegex(pattern).matches(line) ? [] : [pattern, `${line} (line ${index + 1})`];
   });
   if (wrong.length / 2 <= options.linesDiff) return undefined;
   const signed = wrong.map((line, index) => `${index % 2 === 0 ? '-' : '+'}${line}`);
   return [
-    `${counted(wrong.length / 2, 'line')} of ${produced.name} did not match ${expected.name}`,
+    `${pluralise(wrong.length / 2, 'line')} of ${produced.name} did not match ${expected.name}`,
     ...signed.slice(0, 12).map((line) => line.slice(0, 160)),
   ].join('\n');
 }
 
 /** Matches the output against the whole expected file as one regular expression. */
-function matchWhole(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+function matchWhole(
+  expected: ToolTestFile,
+  produced: ToolTestFile,
+  options: FileComparisonOptions,
+): string | undefined {
   const [left, right] = decompressIfRequested(expected, produced, options);
   const text = options.sort
     ? right.lines
@@ -117,13 +132,13 @@ function matchWhole(expected: ProducedFile, produced: ProducedFile, options: Com
         .map((line) => `${line}\n`)
         .join('')
     : right.text;
-  if (new Pattern(left.text, { multiline: true }).matches(text)) return undefined;
+  if (new ToolTestRegex(left.text, { multiline: true }).matches(text)) return undefined;
   return `${produced.name} does not match the pattern in ${expected.name}`;
 }
 
 /** Verifies the `md5` and `checksum="sha256$…"` attributes. Returns a message on a mismatch. */
-export function checkSums(
-  produced: ProducedFile,
+export function verifyOutputChecksums(
+  produced: ToolTestFile,
   { md5, checksum }: Pick<TestExpectation, 'md5' | 'checksum'>,
 ): string | undefined {
   const wanted: [string, string][] = [];
@@ -141,11 +156,11 @@ export function checkSums(
 }
 
 /** Returns both files, decompressed if the test sets `decompress`. */
-function decompressIfRequested(expected: ProducedFile, produced: ProducedFile, { decompress }: Comparison) {
+function decompressIfRequested(expected: ToolTestFile, produced: ToolTestFile, { decompress }: FileComparisonOptions) {
   return decompress ? ([expected.decompressed(), produced.decompressed()] as const) : ([expected, produced] as const);
 }
 
-function sorted(lines: string[], { sort }: Comparison): string[] {
+function sorted(lines: string[], { sort }: FileComparisonOptions): string[] {
   return sort ? [...lines].sort() : lines;
 }
 

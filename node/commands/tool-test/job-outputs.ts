@@ -1,9 +1,9 @@
 /** Looks up a job's output datasets and collections by the names that tool tests use. */
 import type { AccountView, CollectionRecord, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
-import { contentOf, metadataOf } from '../../../protocol/account/records.js';
+import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { foundId } from '../../jobs/outputs/found.js';
-import type { ProducedDataset } from './verify.js';
+import { discoveredDatasetId } from '../../jobs/outputs/found.js';
+import type { TestOutputDataset } from './verify.js';
 
 export class JobOutputs {
   constructor(
@@ -31,7 +31,7 @@ export class JobOutputs {
     return [...new Set([...this.own, ...collections])].join(', ') || 'none';
   }
 
-  dataset(name: string): ProducedDataset | undefined {
+  dataset(name: string): TestOutputDataset | undefined {
     const record = this.view.get('dataset', this.job.outputs[name] ?? '');
     return record && this.produced(record);
   }
@@ -40,12 +40,12 @@ export class JobOutputs {
     return this.view.get('collection', this.deps.implicit?.[name] ?? this.job.outputCollections?.[name] ?? '');
   }
 
-  discovered(output: string, designation: string): ProducedDataset | undefined {
-    const record = this.view.get('dataset', foundId(this.job.id, `${output}/${designation}`));
+  discovered(output: string, designation: string): TestOutputDataset | undefined {
+    const record = this.view.get('dataset', discoveredDatasetId(this.job.id, `${output}/${designation}`));
     return record && this.produced(record);
   }
 
-  datasetAt(index: number): ProducedDataset | undefined {
+  datasetAt(index: number): TestOutputDataset | undefined {
     const record = this.view.get('dataset', Object.values(this.job.outputs)[index] ?? '');
     return record && this.produced(record);
   }
@@ -55,8 +55,8 @@ export class JobOutputs {
     return this.deps.found.filter((key) => key.startsWith(`${output}/`)).length + 1;
   }
 
-  elementsOf(collection: CollectionRecord): Map<string, { dataset: ProducedDataset } | { inner: CollectionRecord }> {
-    const elements = new Map<string, { dataset: ProducedDataset } | { inner: CollectionRecord }>();
+  elementsOf(collection: CollectionRecord): Map<string, { dataset: TestOutputDataset } | { inner: CollectionRecord }> {
+    const elements = new Map<string, { dataset: TestOutputDataset } | { inner: CollectionRecord }>();
     for (const { identifier, kind, id } of collection.elements) {
       const inner = kind === 'collection' ? this.view.get('collection', id) : undefined;
       const dataset = kind === 'dataset' ? this.view.get('dataset', id) : undefined;
@@ -70,8 +70,8 @@ export class JobOutputs {
     return Object.keys(this.job.outputs).filter((name) => !name.includes('|__part__|'));
   }
 
-  private produced(record: DatasetRecord): ProducedDataset {
-    const content = contentOf(this.view, record);
+  private produced(record: DatasetRecord): TestOutputDataset {
+    const content = getDatasetContent(this.view, record);
     const path = (blob: string | undefined) =>
       blob !== undefined && this.deps.blobs.has(blob) ? this.deps.blobs.path(blob) : undefined;
     const files = content?.files ?? [];
@@ -81,7 +81,7 @@ export class JobOutputs {
       path: path(files.find(({ role }) => role === 'primary')?.blob),
       state: content?.state ?? 'new',
       info: content?.info ?? record.info ?? '',
-      metadata: metadataOf(content, record),
+      metadata: getMergedMetadata(content, record),
       genomeBuild: record.genomeBuild ?? '?',
       tags: record.tags ?? [],
       extraFiles: new Map(

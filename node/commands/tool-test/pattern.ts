@@ -3,38 +3,38 @@
  * JavaScript's, can abort a runaway match after a step limit.
  */
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Input, runRegex } from '../../toolbox/cheetah/regex-machine.js';
-import { type Program, programOf } from '../../toolbox/cheetah/regex-program.js';
-import { FLAGS } from '../../toolbox/cheetah/regex-syntax.js';
-import type { Meter } from '../../toolbox/cheetah/values.js';
+import { RegexInput, runRegex } from '../../toolbox/cheetah/regex-machine.js';
+import { compileRegexCached, type RegexProgram } from '../../toolbox/cheetah/regex-program.js';
+import { REGEX_FLAGS } from '../../toolbox/cheetah/regex-syntax.js';
+import type { EvaluationMeter } from '../../toolbox/cheetah/values.js';
 
 /** Maximum number of regex engine steps, which is about a minute of matching. */
 const STEPS_MAX = 40_000_000;
 
 /** Thrown for an invalid regular expression or one that exceeds the step limit. The test fails with this message. */
-export class PatternFault extends Error {}
+export class TestRegexError extends Error {}
 
-export class Pattern {
-  private readonly program: Program;
+export class ToolTestRegex {
+  private readonly program: RegexProgram;
   private readonly source: string;
 
   constructor(source: string, options: { multiline?: boolean } = {}) {
     this.source = source;
     try {
-      this.program = programOf(source, options.multiline ? FLAGS.M : 0);
+      this.program = compileRegexCached(source, options.multiline ? REGEX_FLAGS.M : 0);
     } catch (error) {
-      throw new PatternFault(`"${source}" is not a regular expression: ${describeError(error)}`);
+      throw new TestRegexError(`"${source}" is not a regular expression: ${describeError(error)}`);
     }
   }
 
   /** Whether the pattern matches at the start of the text, like Python's `re.match`. */
   matches(text: string): boolean {
-    return this.run(new Input(text), 0, false) !== undefined;
+    return this.run(new RegexInput(text), 0, false) !== undefined;
   }
 
   /** Counts the non-overlapping matches in the text. */
   count(text: string): number {
-    const input = new Input(text);
+    const input = new RegexInput(text);
     const meter = new Steps();
     let found = 0;
     let at = 0;
@@ -48,21 +48,21 @@ export class Pattern {
     return found;
   }
 
-  private run(input: Input, at: number, search: boolean, meter = new Steps()): number[] | undefined {
+  private run(input: RegexInput, at: number, search: boolean, meter = new Steps()): number[] | undefined {
     try {
       return runRegex(this.program, input, at, search, {}, meter);
     } catch (error) {
-      throw new PatternFault(`"${this.source}" could not be matched: ${describeError(error)}`);
+      throw new TestRegexError(`"${this.source}" could not be matched: ${describeError(error)}`);
     }
   }
 }
 
 /** Escapes text so that a regular expression matches it literally. */
-export function escaped(text: string): string {
+export function escapeTestRegex(text: string): string {
   return text.replace(/[^A-Za-z0-9_]/gu, (char) => (char === '\n' ? '\\n' : `\\${char}`));
 }
 
-class Steps implements Pick<Meter, 'step'> {
+class Steps implements Pick<EvaluationMeter, 'step'> {
   private steps = 0;
 
   step(count = 1): void {

@@ -4,7 +4,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 /** Outcome of a test. `skip`: not run or not fully checked on this node. `error`: the test could not be executed. */
 export type TestStatus = 'success' | 'failure' | 'error' | 'skip';
 
-export interface JobFacts {
+export interface ToolTestJobInfo {
   id: string;
   state: string;
   exitCode: number | null;
@@ -25,10 +25,10 @@ export interface TestResult {
   problems: string[];
   notRun: string[];
   inputs?: JsonValue;
-  job?: JobFacts;
+  job?: ToolTestJobInfo;
 }
 
-export interface Totals {
+export interface ToolTestTotals {
   tests: number;
   passed: number;
   failed: number;
@@ -36,7 +36,7 @@ export interface Totals {
   notRun: number;
 }
 
-export function totalsOf(results: readonly TestResult[]): Totals {
+export function countTestResults(results: readonly TestResult[]): ToolTestTotals {
   const count = (status: TestStatus) => results.filter((result) => result.status === status).length;
   return {
     tests: results.length,
@@ -48,8 +48,8 @@ export function totalsOf(results: readonly TestResult[]): Totals {
 }
 
 /** Returns 0 if all runnable tests passed, 1 if any failed, and 2 if none ran. */
-export function exitCodeOf(results: readonly TestResult[]): 0 | 1 | 2 {
-  const { passed, failed, errors } = totalsOf(results);
+export function getToolTestExitCode(results: readonly TestResult[]): 0 | 1 | 2 {
+  const { passed, failed, errors } = countTestResults(results);
   if (failed + errors > 0) return 1;
   return passed > 0 ? 0 : 2;
 }
@@ -57,7 +57,7 @@ export function exitCodeOf(results: readonly TestResult[]): 0 | 1 | 2 {
 const LABELS: Record<TestStatus, string> = { success: 'ok', failure: 'FAILED', error: 'ERROR', skip: 'not run' };
 
 /** Formats a status line, followed by the reasons if the test did not pass. `progress` is a prefix such as `[3/20]`. */
-export function resultLines(result: TestResult, progress: string): string[] {
+export function formatTestResult(result: TestResult, progress: string): string[] {
   const { tool, number, status, seconds, problems, notRun, job } = result;
   const name = number > 0 ? `${tool} test ${number}` : tool;
   const lines = [`${progress} ${LABELS[status].padEnd(7)} ${name} (${seconds.toFixed(1)} s)`];
@@ -72,8 +72,8 @@ export function resultLines(result: TestResult, progress: string): string[] {
   return lines;
 }
 
-export function totalsLine(results: readonly TestResult[], seconds: number): string {
-  const { tests, passed, failed, errors, notRun } = totalsOf(results);
+export function formatTestTotals(results: readonly TestResult[], seconds: number): string {
+  const { tests, passed, failed, errors, notRun } = countTestResults(results);
   if (tests === 0) return 'There was no test to run.';
   const parts = [`${passed} passed`];
   if (failed > 0) parts.push(`${failed} failed`);
@@ -83,14 +83,14 @@ export function totalsLine(results: readonly TestResult[], seconds: number): str
 }
 
 /** The object that `--json` prints. */
-export function resultsJson(results: readonly TestResult[]): JsonObject {
-  const { tests, failed, errors, notRun } = totalsOf(results);
+export function testResultsToJson(results: readonly TestResult[]): JsonObject {
+  const { tests, failed, errors, notRun } = countTestResults(results);
   return {
     version: '0.1',
     suitename: 'galaxy-node tool test',
     summary: { num_tests: tests, num_failures: failed, num_errors: errors, num_skips: notRun },
     results: { total: tests, failures: failed, errors, skips: notRun },
-    exit_code: exitCodeOf(results),
+    exit_code: getToolTestExitCode(results),
     tests: results.map((result) => ({
       id: `${result.tool}-${Math.max(0, result.number - 1)}`,
       has_data: true,
@@ -111,7 +111,7 @@ export function resultsJson(results: readonly TestResult[]): JsonObject {
   };
 }
 
-function jobJson({ id, state, exitCode, commandLine, stdout, stderr }: JobFacts): JsonObject {
+function jobJson({ id, state, exitCode, commandLine, stdout, stderr }: ToolTestJobInfo): JsonObject {
   return {
     id,
     state,

@@ -11,23 +11,23 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { JobService } from '../../jobs/job.js';
-import { readFound } from '../../jobs/outputs/found.js';
-import { toolContext } from '../../jobs/submit/tool-context.js';
-import { planInTurns } from '../../jobs/submit/tool-run.js';
+import { readDiscoveredList } from '../../jobs/outputs/found.js';
+import { createToolContext } from '../../jobs/submit/tool-context.js';
+import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { TestElement, TestOutputCollection, ToolTest } from '../../toolbox/wrapper/test-case.js';
 import { checkAssertions } from './assertions.js';
 import { JobOutputs } from './job-outputs.js';
-import { ProducedFile } from './produced.js';
-import type { JobFacts, TestResult, TestStatus } from './result.js';
-import { Staging, type StagingDeps, StagingFault } from './staging.js';
-import { TestData } from './test-data.js';
-import { planInputs, settle } from './test-inputs.js';
-import { nothing, type Verdict, verifyDataset } from './verify.js';
+import type { TestResult, TestStatus, ToolTestJobInfo } from './result.js';
+import { TestInputStager, type TestInputStagerDeps, TestInputStagingError } from './staging.js';
+import { TestDataLocator } from './test-data.js';
+import { ToolTestFile } from './test-file.js';
+import { fillInputPlaceholders, planTestInputs } from './test-inputs.js';
+import { emptyOutputCheckResult, type OutputCheckResult, verifyDataset } from './verify.js';
 
-export interface ToolTestDeps extends StagingDeps {
+export interface ToolTestDeps extends TestInputStagerDeps {
   jobs: Pick<JobService, 'submit' | 'submitFetch' | 'cancel' | 'onChange'>;
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read'>;
@@ -48,7 +48,7 @@ export interface ToolTestOptions {
   signal: AbortSignal;
 }
 
-export interface Candidate {
+export interface ToolTestSelection {
   tool: LoadedTool;
   /** The path given on the command line. A test-data folder next to it is searched too. */
   root: string;
@@ -56,28 +56,28 @@ export interface Candidate {
   tests: readonly ToolTest[];
 }
 
-export const TIMEOUT_MS = 5 * 60_000;
+export const TOOL_TEST_TIMEOUT_MS = 5 * 60_000;
 
 /** Runs tool tests. Each instance can be used for only one run. */
 export class ToolTestRunner {
-  private readonly staging: Staging;
+  private readonly staging: TestInputStager;
 
   constructor(
     private readonly deps: ToolTestDeps,
     private readonly options: ToolTestOptions,
   ) {
     const { account, history, folder, signal } = options;
-    this.staging = new Staging(deps, { account, history, folder: join(folder, 'staging'), signal });
+    this.staging = new TestInputStager(deps, { account, history, folder: join(folder, 'staging'), signal });
   }
 
   /** Runs the tests and calls `onResult` after each. Rejects only if the signal aborts. */
-  async run(candidates: readonly Candidate[], onResult: (result: TestResult) => void): Promise<void> {
+  async run(candidates: readonly ToolTestSelection[], onResult: (result: TestResult) => void): Promise<void> {
     const { signal } = this.options;
     let next = 0;
     const worker = async () => {
       while (next < candidates.length) {
-        const { tool, root, tests } = candidates[next++] as Candidate;
-        const data = new TestData(tool.file, root);
+        const { tool, root, tests } = candidates[next++] as ToolTestSelection;
+        const data = new TestDataLocator(tool.file, root);
         for (const test of tests) {
           signal.throwIfAborted();
           const result = await this.runTest(tool, test, data);
@@ -93,11 +93,12 @@ export class ToolTestRunner {
     }
   }
 
-  private async runTest(tool: LoadedTool, test: ToolTest, data: TestData): Promise<TestResult> {
+  private async runTest(tool: LoadedTool, test: ToolTest, data: TestDataLocator): Promise<TestResult> {
     const { clock } = this.deps;
     const { signal } = this.options;
     const startedAt = clock.monotonic();
-    const allowedMs = this.options.timeoutMs ?? (test.maxSeconds === undefined ? TIMEOUT_MS : test.maxSeconds * 1000);
+    const allowedMs =
+      this.options.timeoutMs ?? (test.maxSeconds === undefined ? TOOL_TEST_TIMEOUT_MS : test.maxSeconds * 1000);
     const limit = startDeadline(clock, allowedMs, signal);
     const base = { tool: tool.id, version: tool.version, file: tool.file, number: test.number };
     let result: AttemptResult;
@@ -106,11 +107,11 @@ export class ToolTestRunner {
     } catch (error) {
       const late = limit.signal.aborted && !signal.aborted;
       result =
-        error instanceof StagingFault && error.kind === 'not-run'
-          ? { ...nothing(), notRun: [error.message] }
+        error instanceof TestInputStagingError && error.kind === 'not-run'
+          ? { ...emptyOutputCheckResult(), notRun: [error.message] }
           : late
             ? { problems: [`the test did not finish within ${allowedMs / 1000} s`], notRun: [] }
-            : { problems: [describeError(error)], notRun: [], broken: !(error instanceof StagingFault) };
+            : { problems: [describeError(error)], notRun: [], broken: !(error instanceof TestInputStagingError) };
     } finally {
       limit.cancel();
     }
@@ -128,13 +129,18 @@ export class ToolTestRunner {
     };
   }
 
-  private async attempt(tool: LoadedTool, test: ToolTest, data: TestData, signal: AbortSignal): Promise<AttemptResult> {
+  private async attempt(
+    tool: LoadedTool,
+    test: ToolTest,
+    data: TestDataLocator,
+    signal: AbortSignal,
+  ): Promise<AttemptResult> {
     if (test.problems.length > 0) {
       const problems = test.problems.map(({ line, message }) => `the test (line ${line}) is invalid: ${message}`);
       return { problems, notRun: [], broken: true };
     }
-    const planned = planInputs(tool.inputs, test.inputs);
-    if (planned.notRun.length > 0) return { ...nothing(), notRun: planned.notRun };
+    const planned = planTestInputs(tool.inputs, test.inputs);
+    if (planned.notRun.length > 0) return { ...emptyOutputCheckResult(), notRun: planned.notRun };
     if (planned.unknown.length > 0 && tool.rules.testNamesStrict) {
       return {
         problems: [`the test sets parameters that the tool does not have: ${planned.unknown.join(', ')}`],
@@ -146,19 +152,24 @@ export class ToolTestRunner {
     const collections = await Promise.all(
       planned.collections.map((collection) => this.staging.collection(collection, data, signal)),
     );
-    const inputs = settle(planned.state, {
+    const inputs = fillInputPlaceholders(planned.state, {
       file: (index) => ({ src: 'hda', id: files[index] ?? '' }),
       collection: (index) => ({ src: 'hdca', id: collections[index] ?? '' }),
     }) as JsonObject;
     const refused = (reason: string): AttemptResult =>
       test.expectFailure
-        ? { ...nothing(), inputs }
+        ? { ...emptyOutputCheckResult(), inputs }
         : { problems: [`the tool refused the inputs: ${reason}`], notRun: [], inputs };
     const view = await this.staging.view();
     let submitted: Awaited<ReturnType<JobService['submit']>>;
     try {
       const { toolbox, blobs, tables } = this.deps;
-      const plan = await planInTurns(toolbox, tool, inputs, toolContext(view, this.options.history, { blobs, tables }));
+      const plan = await planToolRunAsync(
+        toolbox,
+        tool,
+        inputs,
+        createToolContext(view, this.options.history, { blobs, tables }),
+      );
       if ('errors' in plan) {
         return refused(
           Object.entries(plan.errors)
@@ -189,7 +200,7 @@ export class ToolTestRunner {
     tool: LoadedTool,
     test: ToolTest,
     jobs: Awaited<ReturnType<JobService['submit']>>,
-    data: TestData,
+    data: TestDataLocator,
     signal: AbortSignal,
   ): Promise<AttemptResult> {
     const view = await this.staging.view();
@@ -197,12 +208,12 @@ export class ToolTestRunner {
     const [first] = records;
     if (first === undefined) return { problems: ['no job was submitted'], notRun: [], broken: true };
     const jobInfo = await this.getJobInfo(records.find(({ outcome }) => outcome?.state !== 'ok') ?? first);
-    const result: AttemptResult = { ...nothing(), job: jobInfo };
+    const result: AttemptResult = { ...emptyOutputCheckResult(), job: jobInfo };
     this.verifyExitStatus(test, records, jobInfo, result);
     this.verifyTexts(test, jobInfo, first.outcome, result);
     // Check the outputs of a failed job only if the test expects the failure.
     if (result.problems.length > 0 && !test.expectFailure) return result;
-    const list = await readFound(this.deps.blobs, first.outcome ?? {});
+    const list = await readDiscoveredList(this.deps.blobs, first.outcome ?? {});
     const outputs = new JobOutputs(view, first, {
       blobs: this.deps.blobs,
       found: list?.datasets.map(({ key }) => key) ?? [],
@@ -245,7 +256,7 @@ export class ToolTestRunner {
   private verifyExitStatus(
     test: ToolTest,
     records: readonly JobRecord[],
-    jobInfo: JobFacts,
+    jobInfo: ToolTestJobInfo,
     result: AttemptResult,
   ): void {
     const failed = records.filter(({ outcome }) => outcome?.state !== 'ok');
@@ -261,7 +272,12 @@ export class ToolTestRunner {
     }
   }
 
-  private verifyTexts(test: ToolTest, jobInfo: JobFacts, outcome: JobRecord['outcome'], result: AttemptResult): void {
+  private verifyTexts(
+    test: ToolTest,
+    jobInfo: ToolTestJobInfo,
+    outcome: JobRecord['outcome'],
+    result: AttemptResult,
+  ): void {
     // Prepend the job's message (such as a matched <stdio> rule) to the tool's own output.
     const prefix = outcome?.message ? `${outcome.message}\n` : '';
     const texts = [
@@ -276,7 +292,7 @@ export class ToolTestRunner {
         result.notRun.push(`${what}: the job did not record it`);
         continue;
       }
-      const { problems, notRun } = checkAssertions(new ProducedFile(Buffer.from(text), what), assertions);
+      const { problems, notRun } = checkAssertions(new ToolTestFile(Buffer.from(text), what), assertions);
       result.problems.push(...problems.map((one) => `${what}: ${one}`));
       result.notRun.push(...notRun.map((one) => `${what}: ${one}`));
     }
@@ -345,7 +361,7 @@ export class ToolTestRunner {
     }
   }
 
-  private async getJobInfo(job: JobRecord): Promise<JobFacts> {
+  private async getJobInfo(job: JobRecord): Promise<ToolTestJobInfo> {
     const { outcome } = job;
     return {
       id: job.id,
@@ -359,20 +375,20 @@ export class ToolTestRunner {
 
   private async textOf(blob: string | undefined, head: string): Promise<string> {
     if (blob === undefined || !this.deps.blobs.has(blob)) return head;
-    return new ProducedFile(this.deps.blobs.path(blob), 'log').text;
+    return new ToolTestFile(this.deps.blobs.path(blob), 'log').text;
   }
 }
 
 interface Context {
-  data: TestData;
+  data: TestDataLocator;
   signal: AbortSignal;
   /** Whether collection elements must be in the order that the test lists them. */
   inOrder: boolean;
 }
 
-interface AttemptResult extends Verdict {
+interface AttemptResult extends OutputCheckResult {
   inputs?: JsonValue;
-  job?: JobFacts;
+  job?: ToolTestJobInfo;
   /** True if the test could not be executed, as opposed to producing wrong output. */
   broken?: boolean;
 }
@@ -382,7 +398,7 @@ function isInOrder(expected: readonly string[], found: readonly string[]): boole
   return places.every((place, index) => index === 0 || place > (places[index - 1] ?? -1));
 }
 
-function add(result: AttemptResult, { problems, notRun }: Verdict): void {
+function add(result: AttemptResult, { problems, notRun }: OutputCheckResult): void {
   result.problems.push(...problems);
   result.notRun.push(...notRun);
 }

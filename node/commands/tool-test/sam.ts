@@ -1,6 +1,6 @@
 /** Converts BAM to SAM text with samtools for comparison, because equivalent BAM files can differ in every byte. */
 import { execFile } from 'node:child_process';
-import { ContentFault } from './produced.js';
+import { UnreadableTestFileError } from './test-file.js';
 
 const BYTES_MAX = 512 * 2 ** 20;
 const TIME_MAX_MS = 120_000;
@@ -11,9 +11,9 @@ export function isBam(extension: string | undefined): boolean {
 
 /**
  * Converts a BAM or CRAM file to SAM. Returns undefined if samtools is not installed.
- * @throws `ContentFault` if samtools cannot read the file
+ * @throws `UnreadableTestFileError` if samtools cannot read the file
  */
-export function samOf(file: string, signal: AbortSignal): Promise<Buffer | undefined> {
+export function convertBamToSam(file: string, signal: AbortSignal): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {
     const options = { encoding: 'buffer' as const, maxBuffer: BYTES_MAX, timeout: TIME_MAX_MS, signal };
     execFile('samtools', ['view', '-h', '--no-PG', file], options, (error, stdout, stderr) => {
@@ -21,7 +21,9 @@ export function samOf(file: string, signal: AbortSignal): Promise<Buffer | undef
       else if (error.code === 'ENOENT') resolve(undefined);
       else
         reject(
-          new ContentFault(`samtools cannot read the file: ${stderr.toString('utf8').trim().split('\n').at(-1) ?? ''}`),
+          new UnreadableTestFileError(
+            `samtools cannot read the file: ${stderr.toString('utf8').trim().split('\n').at(-1) ?? ''}`,
+          ),
         );
     });
   });

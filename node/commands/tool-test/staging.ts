@@ -7,20 +7,20 @@ import { constants } from 'node:fs';
 import { copyFile, mkdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { contentOf } from '../../../protocol/account/records.js';
+import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Collections } from '../../data/collections/collections.js';
 import type { NewElement } from '../../data/collections/new-collection.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
-import { TERMINAL } from '../../data/datasets/job-state.js';
-import { COMPRESSION_HEAD_BYTES, compressionOf, readPrefix } from '../../formats/datatypes/prefix.js';
+import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
+import { COMPRESSION_HEAD_BYTES, detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
 import type { JobService } from '../../jobs/job.js';
-import type { TestData } from './test-data.js';
-import type { WantedCollection, WantedFile } from './test-inputs.js';
+import type { TestDataLocator } from './test-data.js';
+import type { TestInputCollection, TestInputFile } from './test-inputs.js';
 
 /** Thrown when a test's input is missing, remote or cannot be uploaded. */
-export class StagingFault extends Error {
+export class TestInputStagingError extends Error {
   constructor(
     message: string,
     readonly kind: 'problem' | 'not-run',
@@ -29,14 +29,14 @@ export class StagingFault extends Error {
   }
 }
 
-export interface StagingDeps {
+export interface TestInputStagerDeps {
   jobs: Pick<JobService, 'submitFetch' | 'onChange'>;
   log: Pick<AccountLog, 'view'>;
   datasets: Pick<Datasets, 'update'>;
   collections: Pick<Collections, 'create'>;
 }
 
-export class Staging {
+export class TestInputStager {
   private readonly uploads = new Map<string, Promise<string>>();
   private copies = 0;
   private readonly ended: JobWaiter;
@@ -47,7 +47,7 @@ export class Staging {
   private readonly signal: AbortSignal;
 
   constructor(
-    private readonly deps: StagingDeps,
+    private readonly deps: TestInputStagerDeps,
     private readonly options: { account: string; history: string; folder: string; signal: AbortSignal },
   ) {
     this.signal = AbortSignal.any([options.signal, this.closing.signal]);
@@ -68,17 +68,17 @@ export class Staging {
   }
 
   /** Uploads a test file if necessary and returns its dataset id. `signal` aborts only this caller's wait. */
-  async file(wanted: WantedFile, data: TestData, signal: AbortSignal): Promise<string> {
+  async file(wanted: TestInputFile, data: TestDataLocator, signal: AbortSignal): Promise<string> {
     const path = data.find(wanted.file);
     if (path === undefined) {
       if (wanted.location !== undefined) {
-        throw new StagingFault(
+        throw new TestInputStagingError(
           `the file ${wanted.file} is remote (location=), and tool tests do not download files`,
           'not-run',
         );
       }
       const places = data.places.length > 0 ? `looked in ${data.places.join(', ')}` : 'no test-data folder was found';
-      throw new StagingFault(`test-data has no file ${wanted.file} (${places})`, 'problem');
+      throw new TestInputStagingError(`test-data has no file ${wanted.file} (${places})`, 'problem');
     }
     const key = JSON.stringify([path, wanted]);
     let uploading = this.uploads.get(key);
@@ -87,11 +87,11 @@ export class Staging {
       this.uploads.set(key, uploading);
       uploading.catch(() => this.uploads.delete(key));
     }
-    return orAborted(uploading, signal);
+    return raceWithAbortSignal(uploading, signal);
   }
 
   /** Uploads the elements, creates the collection and returns its id. */
-  async collection(wanted: WantedCollection, data: TestData, signal: AbortSignal): Promise<string> {
+  async collection(wanted: TestInputCollection, data: TestDataLocator, signal: AbortSignal): Promise<string> {
     const elements = await this.elements(wanted, data, signal);
     const { account, history } = this.options;
     const collection = await this.deps.collections.create(account, {
@@ -105,16 +105,16 @@ export class Staging {
     return collection.id;
   }
 
-  private elements(wanted: WantedCollection, data: TestData, signal: AbortSignal): Promise<NewElement[]> {
+  private elements(wanted: TestInputCollection, data: TestDataLocator, signal: AbortSignal): Promise<NewElement[]> {
     return Promise.all(
       wanted.elements.map(async ({ identifier, file, collection }): Promise<NewElement> => {
         if (collection) return { identifier, elements: await this.elements(collection, data, signal) };
-        return { identifier, dataset: await this.file(file as WantedFile, data, signal) };
+        return { identifier, dataset: await this.file(file as TestInputFile, data, signal) };
       }),
     );
   }
 
-  private async upload(path: string, wanted: WantedFile): Promise<string> {
+  private async upload(path: string, wanted: TestInputFile): Promise<string> {
     const { account, history, folder } = this.options;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     this.copies += 1;
@@ -141,9 +141,9 @@ export class Staging {
     const id = Object.values(outputs)[0] as string;
     const view = await this.view();
     const dataset = view.get('dataset', id);
-    const content = dataset && contentOf(view, dataset);
+    const content = dataset && getDatasetContent(view, dataset);
     if (content === undefined || content.state === 'error') {
-      throw new StagingFault(
+      throw new TestInputStagingError(
         `${wanted.file} could not be uploaded: ${content?.info ?? 'the upload job produced no dataset'}`,
         'problem',
       );
@@ -165,11 +165,11 @@ class JobWaiter {
   private readonly off: () => void;
 
   constructor(
-    private readonly deps: Pick<StagingDeps, 'jobs' | 'log'>,
+    private readonly deps: Pick<TestInputStagerDeps, 'jobs' | 'log'>,
     private readonly account: string,
   ) {
     this.off = deps.jobs.onChange(({ account: whose, job, state }) => {
-      if (whose !== account || !(TERMINAL.has(state) || state === 'paused')) return;
+      if (whose !== account || !(TERMINAL_JOB_STATES.has(state) || state === 'paused')) return;
       for (const notify of this.waiting.get(job) ?? []) notify();
       this.waiting.delete(job);
     });
@@ -187,10 +187,10 @@ class JobWaiter {
     });
     // The job may have finished before the listener was registered.
     const view = await this.deps.log.view(this.account);
-    if (view.get('job', job)?.outcome === undefined) await orAborted(finished, signal);
+    if (view.get('job', job)?.outcome === undefined) await raceWithAbortSignal(finished, signal);
   }
 }
 
 async function isGzip(path: string): Promise<boolean> {
-  return compressionOf((await readPrefix(path, COMPRESSION_HEAD_BYTES)).bytes) === 'gzip';
+  return detectCompression((await readPrefix(path, COMPRESSION_HEAD_BYTES)).bytes) === 'gzip';
 }

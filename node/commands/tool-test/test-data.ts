@@ -4,12 +4,12 @@
  */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { importBoundary, outside } from '../../toolbox/wrapper/sources.js';
+import { getImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 
 const NAMES = ['test-data', 'test_data'];
 const FILES_MAX = 10_000;
 
-export class TestData {
+export class TestDataLocator {
   private readonly folders: string[];
 
   /** `root` is the path given on the command line. A test-data folder next to it applies to every wrapper under it. */
@@ -22,7 +22,7 @@ export class TestData {
     if (isAbsolute(name) || name.includes('\0')) return undefined;
     for (const folder of this.folders) {
       const path = join(folder, name);
-      if (outside(folder, path) || !existsSync(path)) continue;
+      if (isOutsideFolder(folder, path) || !existsSync(path)) continue;
       const real = realpathSync(path);
       if (statSync(real).isFile() || statSync(real).isDirectory()) return real;
     }
@@ -45,10 +45,10 @@ export class TestData {
 }
 
 function foldersFor(wrapper: string, root: string): string[] {
-  const top = importBoundary(wrapper, 'file');
+  const top = getImportRootFolder(wrapper, 'file');
   const found: string[] = [];
   for (let folder = dirname(wrapper); ; folder = dirname(folder)) {
     for (const name of NAMES) if (existsSync(join(folder, name))) found.push(join(folder, name));
-    if ((outside(root, folder) && outside(top, folder)) || folder === dirname(folder)) return found;
+    if ((isOutsideFolder(root, folder) && isOutsideFolder(top, folder)) || folder === dirname(folder)) return found;
   }
 }

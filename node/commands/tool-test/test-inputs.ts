@@ -9,7 +9,7 @@ import type { LoadedParameter } from '../../toolbox/loaded.js';
 import type { TestCollection, TestInput } from '../../toolbox/wrapper/test-case.js';
 
 /** An input file that must be uploaded before the test runs. */
-export interface WantedFile {
+export interface TestInputFile {
   /** The file's path, relative to test-data. */
   file: string;
   name: string;
@@ -21,17 +21,17 @@ export interface WantedFile {
   edits: { type: string; value: string }[];
 }
 
-export interface WantedCollection {
+export interface TestInputCollection {
   type: string;
   name: string;
-  elements: { identifier: string; file?: WantedFile; collection?: WantedCollection }[];
+  elements: { identifier: string; file?: TestInputFile; collection?: TestInputCollection }[];
 }
 
 /** A test's tool state, with placeholders such as `{__test_file: 0}` for the entries of `files` and `collections`. */
-export interface PlannedInputs {
+export interface TestInputPlan {
   state: JsonObject;
-  files: WantedFile[];
-  collections: WantedCollection[];
+  files: TestInputFile[];
+  collections: TestInputCollection[];
   /** Reasons why this node cannot run the test. */
   notRun: string[];
   /** Names of test inputs that match no tool parameter. */
@@ -44,7 +44,7 @@ const DATA = new Set(['data', 'hidden_data']);
 /** Maximum number of repeat instances to build, which is more than a node accepts. */
 const INSTANCES_MAX = 1001;
 
-export function planInputs(parameters: readonly LoadedParameter[], inputs: readonly TestInput[]): PlannedInputs {
+export function planTestInputs(parameters: readonly LoadedParameter[], inputs: readonly TestInput[]): TestInputPlan {
   const planner = new Planner(inputs);
   const state = planner.group(parameters, []);
   return {
@@ -63,21 +63,21 @@ function unknownOf(inputs: readonly TestInput[], used: ReadonlySet<TestInput>): 
 }
 
 /** Replaces the file and collection placeholders in a tool state with references to the uploaded data. */
-export function settle(
+export function fillInputPlaceholders(
   value: JsonValue,
   placed: { file(index: number): JsonValue; collection(index: number): JsonValue },
 ): JsonValue {
-  if (Array.isArray(value)) return value.map((item) => settle(item, placed));
+  if (Array.isArray(value)) return value.map((item) => fillInputPlaceholders(item, placed));
   if (typeof value !== 'object' || value === null) return value;
   const { [FILE]: file, [COLLECTION]: collection } = value;
   if (typeof file === 'number') return placed.file(file);
   if (typeof collection === 'number') return placed.collection(collection);
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, settle(inner, placed)]));
+  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, fillInputPlaceholders(inner, placed)]));
 }
 
 class Planner {
-  readonly files: WantedFile[] = [];
-  readonly collections: WantedCollection[] = [];
+  readonly files: TestInputFile[] = [];
+  readonly collections: TestInputCollection[] = [];
   readonly notRun: string[] = [];
   readonly used = new Set<TestInput>();
 
@@ -193,7 +193,7 @@ class Planner {
     return { [COLLECTION]: this.collections.length - 1 };
   }
 
-  private wanted({ type, name, elements }: TestCollection): WantedCollection {
+  private wanted({ type, name, elements }: TestCollection): TestInputCollection {
     return {
       type,
       name,
@@ -217,7 +217,7 @@ class Planner {
   }
 }
 
-function wantedFile({ ftype, dbkey, location, attributes, metadata, edits }: TestInput, file: string): WantedFile {
+function wantedFile({ ftype, dbkey, location, attributes, metadata, edits }: TestInput, file: string): TestInputFile {
   const tags = (attributes.tags ?? '').split(',').filter((tag) => tag.trim() !== '');
   const named = edits.find(({ type }) => type === 'name')?.value;
   const name = attributes.name ?? named ?? file.split('/').at(-1) ?? file;

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { importBoundary } from '../../toolbox/wrapper/sources.js';
+import { getImportRootFolder } from '../../toolbox/wrapper/sources.js';
 
 const NAME = 'tool_data_table_conf.xml.test';
 const HERE = /\$\{__HERE__\}/g;
@@ -13,19 +13,19 @@ const FILES_MAX = 1000;
 const DEPTH_MAX = 20;
 
 /** Finds the distinct test data table configurations for the given absolute wrapper or folder paths. */
-export function testTableFiles(paths: readonly string[]): string[] {
+export function findTestDataTableFiles(paths: readonly string[]): string[] {
   const found = new Set<string>();
   for (const path of paths) {
     const isFolder = statSync(path).isDirectory();
     if (isFolder) below(path, 0, found);
-    above(isFolder ? path : dirname(path), importBoundary(path, isFolder ? 'folder' : 'file'), found);
+    above(isFolder ? path : dirname(path), getImportRootFolder(path, isFolder ? 'folder' : 'file'), found);
   }
   return [...found].sort().slice(0, FILES_MAX);
 }
 
 /** Copies the test data table configurations into `folder`, the node's `tool-data`. */
-export function placeTestTables(paths: readonly string[], folder: string): void {
-  const files = testTableFiles(paths);
+export function installTestDataTables(paths: readonly string[], folder: string): void {
+  const files = findTestDataTableFiles(paths);
   if (files.length > 0) mkdirSync(folder, { recursive: true, mode: 0o700 });
   for (const [index, file] of files.entries()) {
     if (statSync(file).size > BYTES_MAX) continue;

@@ -4,13 +4,13 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
 import type { TestExpectation } from '../../toolbox/wrapper/test-case.js';
 import { checkAssertions } from './assertions.js';
-import { checkSums, compareFiles } from './compare.js';
-import { ContentFault, ProducedFile } from './produced.js';
-import { isBam, samOf } from './sam.js';
-import type { TestData } from './test-data.js';
+import { compareFiles, verifyOutputChecksums } from './compare.js';
+import { convertBamToSam, isBam } from './sam.js';
+import type { TestDataLocator } from './test-data.js';
+import { ToolTestFile, UnreadableTestFileError } from './test-file.js';
 
 /** An output dataset of a test job. */
-export interface ProducedDataset {
+export interface TestOutputDataset {
   name: string;
   extension: string;
   /** Absolute path of the primary file, or undefined if none was stored. */
@@ -24,22 +24,22 @@ export interface ProducedDataset {
   extraFiles: ReadonlyMap<string, string>;
 }
 
-export interface Verdict {
+export interface OutputCheckResult {
   problems: string[];
   notRun: string[];
 }
 
-export function nothing(): Verdict {
+export function emptyOutputCheckResult(): OutputCheckResult {
   return { problems: [], notRun: [] };
 }
 
 export async function verifyDataset(
   what: string,
   expected: TestExpectation,
-  produced: ProducedDataset,
-  context: { data: TestData; signal: AbortSignal },
-): Promise<Verdict> {
-  const result = nothing();
+  produced: TestOutputDataset,
+  context: { data: TestDataLocator; signal: AbortSignal },
+): Promise<OutputCheckResult> {
+  const result = emptyOutputCheckResult();
   const { ftype, metadata } = expected;
   if (ftype !== undefined && ftype !== produced.extension) {
     result.problems.push(`${what}: its datatype is ${produced.extension}, not ${ftype}`);
@@ -70,9 +70,9 @@ export async function verifyDataset(
 async function verifyFolder(
   what: string,
   expected: TestExpectation,
-  { extraFiles }: ProducedDataset,
-  context: { data: TestData; signal: AbortSignal },
-  result: Verdict,
+  { extraFiles }: TestOutputDataset,
+  context: { data: TestDataLocator; signal: AbortSignal },
+  result: OutputCheckResult,
 ): Promise<void> {
   const folder = expected.file === undefined ? undefined : context.data.find(expected.file);
   const files = folder === undefined ? [] : context.data.filesBelow(folder);
@@ -90,13 +90,13 @@ export async function verifyFile(
   what: string,
   expected: TestExpectation,
   path: string,
-  context: { data: TestData; signal: AbortSignal; extension: string | undefined },
-  result: Verdict,
+  context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
+  result: OutputCheckResult,
 ): Promise<void> {
-  const produced = new ProducedFile(path, what);
+  const produced = new ToolTestFile(path, what);
   const problem = (text: string) => result.problems.push(`${what}: ${text}`);
   try {
-    const sums = checkSums(produced, expected);
+    const sums = verifyOutputChecksums(produced, expected);
     if (sums !== undefined) problem(sums);
     if (expected.json !== undefined) {
       const wrong = jsonProblem(produced.text, expected.json);
@@ -110,7 +110,7 @@ export async function verifyFile(
       result.notRun.push(...notRun.map((one) => `${what}: ${one}`));
     }
   } catch (error) {
-    if (!(error instanceof ContentFault)) throw error;
+    if (!(error instanceof UnreadableTestFileError)) throw error;
     problem(error.message);
   }
 }
@@ -118,9 +118,9 @@ export async function verifyFile(
 async function compareWith(
   name: string,
   expected: TestExpectation,
-  produced: ProducedFile,
-  context: { data: TestData; signal: AbortSignal; extension: string | undefined },
-  result: Verdict,
+  produced: ToolTestFile,
+  context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
+  result: OutputCheckResult,
 ): Promise<void> {
   const local = context.data.find(name);
   if (local === undefined) {
@@ -128,7 +128,7 @@ async function compareWith(
     else result.problems.push(`${produced.name}: test-data has no file ${name}`);
     return;
   }
-  let left = new ProducedFile(local, name);
+  let left = new ToolTestFile(local, name);
   let right = produced;
   // `sim_size` compares the raw file sizes, so BAM is not converted for it.
   const isRead = expected.compare !== 'sim_size';
@@ -140,8 +140,8 @@ async function compareWith(
       return;
     }
     if (sam !== undefined) {
-      left = new ProducedFile(sam[0], name);
-      right = new ProducedFile(sam[1], produced.name);
+      left = new ToolTestFile(sam[0], name);
+      right = new ToolTestFile(sam[1], produced.name);
     }
   }
   const { problem, needs } = compareFiles(left, right, expected);
@@ -161,11 +161,11 @@ async function bothAsSam(
 ): Promise<[Buffer, Buffer] | 'no samtools' | undefined> {
   const isSize = compare === 'sim_size';
   try {
-    const [wanted, found] = [await samOf(expected, signal), await samOf(produced, signal)];
+    const [wanted, found] = [await convertBamToSam(expected, signal), await convertBamToSam(produced, signal)];
     if (wanted !== undefined && found !== undefined) return [wanted, found];
     return isSize ? undefined : 'no samtools';
   } catch (error) {
-    if (isSize && error instanceof ContentFault) return undefined;
+    if (isSize && error instanceof UnreadableTestFileError) return undefined;
     throw error;
   }
 }
@@ -175,7 +175,7 @@ function readsContent({ file, md5, checksum, json, assertions, extraFiles }: Tes
 }
 
 /** Returns the accepted spellings of a metadata value. A list may be comma-separated, with or without brackets. */
-function metadataText(produced: ProducedDataset, name: string): string[] {
+function metadataText(produced: TestOutputDataset, name: string): string[] {
   switch (name) {
     case 'name':
       return [produced.name];
@@ -203,7 +203,7 @@ function jsonProblem(text: string, wanted: JsonValue): string | undefined {
   }
 }
 
-function info({ info: message, state }: ProducedDataset): string {
+function info({ info: message, state }: TestOutputDataset): string {
   if (message !== '') return ` (${message.slice(0, 200)})`;
   return state === 'ok' ? '' : ` (its state is ${state})`;
 }

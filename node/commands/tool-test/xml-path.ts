@@ -4,10 +4,10 @@
  */
 
 import { escapeXml } from '../../../protocol/runtime/text/text.js';
-import { elements, isElement, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
-import { readXml, XmlFault } from '../../toolbox/wrapper/xml-reader.js';
+import { childElements, isElement, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
+import { readXml, XmlParseError } from '../../toolbox/wrapper/xml-reader.js';
 
-export class XmlTestFault extends Error {}
+export class XmlAssertionError extends Error {}
 
 export interface XmlNode {
   /** The element's name, as `{namespace}name` if it has a namespace. */
@@ -26,24 +26,24 @@ export function parseOutputXml(text: string): XmlNode {
     const root = readXml(withoutDoctype(text.replace(/^\ufeff/, '')), 'output');
     return build(root, undefined, new Map());
   } catch (error) {
-    if (!(error instanceof XmlFault)) throw error;
-    throw new XmlTestFault(`the output is not valid XML: ${error.reason} (line ${error.line})`);
+    if (!(error instanceof XmlParseError)) throw error;
+    throw new XmlAssertionError(`the output is not valid XML: ${error.reason} (line ${error.line})`);
   }
 }
 
 /** The element itself as text, for assertions inside `xml_element`. */
-export function xmlText(node: XmlNode): string {
+export function serializeXmlNode(node: XmlNode): string {
   const { source } = node;
   const attributes = Object.entries(source.attributes).map(([name, value]) => ` ${name}="${escapeXml(value)}"`);
   const inner = source.children.map((child, index) => {
     if (!isElement(child)) return escapeXml(child.text);
     const at = source.children.slice(0, index).filter(isElement).length;
-    return xmlText(node.children[at] as XmlNode);
+    return serializeXmlNode(node.children[at] as XmlNode);
   });
   return `<${source.name}${attributes.join('')}>${inner.join('')}</${source.name}>`;
 }
 
-export function findAll(root: XmlNode, path: string): XmlNode[] {
+export function findXmlElements(root: XmlNode, path: string): XmlNode[] {
   let current: XmlNode[] = [root];
   // Treat an absolute path as relative to the root element, as ElementTree does.
   const steps = splitSteps(path.replace(/^\/(?!\/)/, ''));
@@ -58,7 +58,7 @@ export function findAll(root: XmlNode, path: string): XmlNode[] {
       continue;
     }
     const found = /^((?:\{[^}]*\})?[^[\]]+)((?:\[[^\]]*\])*)$/.exec(step);
-    if (!found) throw new XmlTestFault(`the path "${path}" has invalid syntax at "${step}"`);
+    if (!found) throw new XmlAssertionError(`the path "${path}" has invalid syntax at "${step}"`);
     const [, name = '', predicates = ''] = found;
     const tests = [...predicates.matchAll(/\[([^\]]*)\]/g)].map(([, inner = '']) => inner.trim());
     current = unique(
@@ -103,7 +103,7 @@ function filtered(nodes: XmlNode[], test: string, path: string): XmlNode[] {
   const last = /^last\(\)(?:\s*-\s*(\d+))?$/.exec(test);
   if (last) return nodes.slice(nodes.length - 1 - Number(last[1] ?? 0)).slice(0, 1);
   const found = /^(@?)([^=!\s]+)\s*(?:(!?=)\s*(?:'([^']*)'|"([^"]*)"))?$/.exec(test);
-  if (!found) throw new XmlTestFault(`the path "${path}" has invalid syntax at "[${test}]"`);
+  if (!found) throw new XmlAssertionError(`the path "${path}" has invalid syntax at "[${test}]"`);
   const [, at, name = '', operator, single, double] = found;
   const wanted = single ?? double;
   return nodes.filter((node) => {
@@ -166,7 +166,7 @@ function build(source: XmlElement, parent: XmlNode | undefined, outer: ReadonlyM
     parent,
     source,
   };
-  node.children = elements(source).map((child) => build(child, node, spaces));
+  node.children = childElements(source).map((child) => build(child, node, spaces));
   return node;
 }
 

@@ -1,38 +1,38 @@
 /**
  * This folder applies bulk changes to an account's data. This file writes a change of any size in slices, so that other
- * requests are not blocked (docs/decisions/051-slices.md).
+ * requests are not blocked (docs/design/decisions/051-slices.md).
  * A change that fits in one slice is a single append. A larger change is first planned and validated completely;
  * nothing is written if validation fails. The later slices are then saved in the store, the first slice's batch records
  * that the change has started, and each later batch deletes the slice that it writes. After a crash or a failed write,
  * the store therefore holds exactly the remaining slices, which are written as soon as possible. They are dropped if
  * the account has had another home node since, because the user may have made newer changes there.
- * Namespace `changes`: `account/change/0` → `storedHead`; `account/change/number` → `storedSlice`. Slices without a
+ * Namespace `changes`: `account/change/0` → `storedChangeHeaderSchema`; `account/change/number` → `storedSliceSchema`. Slices without a
  * header row belong to a change that never started.
  */
-import { isHomeOnly } from '../../../protocol/account/home-only.js';
+import { requiresHomeNode } from '../../../protocol/account/home-only.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import { checkDraft } from '../../../protocol/log/draft-check.js';
-import { logErrors } from '../../../protocol/log/errors.js';
-import { below, numberKey } from '../../../protocol/log/namespaces.js';
-import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
+import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
+import { accountLogErrors } from '../../../protocol/log/errors.js';
+import { keyRangeUnder, toSortableKey } from '../../../protocol/log/namespaces.js';
+import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { defineErrors, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { EventLoopYielder, STEPS_PER_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Slices, STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import {
-  completesTheOneBefore,
-  draftsOf,
-  isCreationOf,
-  markedDeleted,
-  type Plan,
-  SLICE_WEIGHT,
-  type Step,
-  storedHead,
-  storedSlice,
-  weightOf,
+  BULK_SLICE_WEIGHT_MAX,
+  type BulkPlan,
+  type BulkStep,
+  belongsWithPreviousStep,
+  buildDeletedFlagSteps,
+  convertStepsToDrafts,
+  getEntryWeight,
+  isCreationStep,
+  storedChangeHeaderSchema,
+  storedSliceSchema,
 } from './plan.js';
 
 const changeErrors = defineErrors('changes', {
@@ -48,20 +48,23 @@ export interface ChangeWriter {
    * Writes the planned change to the account log, and resolves once all entries are fsynced.
    * @throws `changes/cut-short`, and any error from the plan or from `AccountLog.append`
    */
-  write(account: string, plan: Plan): Promise<AccountView>;
+  write(account: string, plan: BulkPlan): Promise<AccountView>;
 }
 
 /** Returns `deps.changes`, or, for services used outside a node, a writer that uses one append for any size. */
-export function writerOf(deps: { log: Pick<AccountLog, 'append'>; changes?: ChangeWriter | undefined }): ChangeWriter {
-  const whole = (plan: Plan) => (now: AccountView) =>
-    draftsOf(
+export function getChangeWriter(deps: {
+  log: Pick<AccountLog, 'append'>;
+  changes?: ChangeWriter | undefined;
+}): ChangeWriter {
+  const whole = (plan: BulkPlan) => (now: AccountView) =>
+    convertStepsToDrafts(
       now,
       [...plan.steps(now)].filter((step) => step !== undefined),
     );
   return deps.changes ?? { write: async (account, plan) => (await deps.log.append(account, whole(plan))).view };
 }
 
-export interface ChangesDeps {
+export interface BulkChangesDeps {
   log: Pick<AccountLog, 'append'>;
   store: Pick<Store, 'iterate' | 'get' | 'commit'>;
   leases: LeaseSource;
@@ -77,7 +80,7 @@ export interface ChangesDeps {
 
 /** A partly evaluated plan that turned out to be larger than one slice. */
 interface StartedPlan {
-  steps: Iterable<Step | undefined>;
+  steps: Iterable<BulkStep | undefined>;
   firstHid: number;
 }
 
@@ -86,15 +89,15 @@ const RETRY_DELAY_MS = 5000;
 /** Approximate limit on the slice text saved in one commit, because other users' commits wait for that commit. */
 const CHARS_PER_COMMIT = 512 * 1024;
 
-export class Changes implements ChangeWriter, Part {
-  private readonly background: Background;
+export class BulkChanges implements ChangeWriter, LifecycleService {
+  private readonly background: BackgroundTasks;
   /** Unfinished changes left by an earlier process, as `account/change` keys. */
   private readonly unfinished = new Set<string>();
   /** Completion promises of the large changes being planned or written, mapped to their account ids. */
   private readonly inProgress = new Map<Promise<void>, string>();
 
-  constructor(private readonly deps: ChangesDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: BulkChangesDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -111,13 +114,13 @@ export class Changes implements ChangeWriter, Part {
     return this.background.stop();
   }
 
-  async write(account: string, plan: Plan): Promise<AccountView> {
+  async write(account: string, plan: BulkPlan): Promise<AccountView> {
     let begun: StartedPlan | undefined;
     let end = () => {};
     const appended = this.deps.log.append(account, (now) => {
       const steps = plan.steps(now)[Symbol.iterator]();
       const { taken, isAll } = takeFirstSlice(steps);
-      if (isAll) return draftsOf(now, taken);
+      if (isAll) return convertStepsToDrafts(now, taken);
       begun = { steps: resumed(taken, steps), firstHid: nextHid(now, plan) };
       end = this.begin(account);
       return [];
@@ -137,7 +140,7 @@ export class Changes implements ChangeWriter, Part {
       for (let all = ofAccount(); all.length > 0; all = ofAccount()) {
         await Promise.all(all);
         // Yield once, because the same request may start another change.
-        await nextTurn();
+        await yieldToEventLoop();
       }
     };
     return ofAccount().length === 0 ? undefined : wait();
@@ -161,9 +164,9 @@ export class Changes implements ChangeWriter, Part {
     };
   }
 
-  private async writeSlices(account: string, plan: Plan, { steps, firstHid }: StartedPlan): Promise<AccountView> {
+  private async writeSlices(account: string, plan: BulkPlan, { steps, firstHid }: StartedPlan): Promise<AccountView> {
     const { log, leases, ids } = this.deps;
-    const slices = new Slices(plan.name);
+    const slices = new EventLoopYielder(plan.name);
     await slices.pause();
     const { first, later } = await this.splitIntoSlices(account, plan, steps, slices);
     const change = `${account}/${ids.next()}`;
@@ -177,12 +180,12 @@ export class Changes implements ChangeWriter, Part {
         const epoch = leases.current(account)?.epoch ?? -1;
         shift = nextHid(now, plan) - firstHid;
         const begun = later.length === 0 ? [] : [{ ns: NS, key: head, value: JSON.stringify({ epoch, shift }) }];
-        return { drafts: draftsOf(now, first, shift), also: [...rest, ...begun] };
+        return { drafts: convertStepsToDrafts(now, first, shift), also: [...rest, ...begun] };
       }));
       for (const [index, key] of keys.entries()) {
         await slices.pause();
         const done = key === keys.at(-1) ? [key, head] : [key];
-        view = await this.writeSlice(account, done, JSON.parse(later[index] as string) as Step[], shift);
+        view = await this.writeSlice(account, done, JSON.parse(later[index] as string) as BulkStep[], shift);
       }
       return view;
     } catch (error) {
@@ -211,18 +214,23 @@ export class Changes implements ChangeWriter, Part {
    * Validates all steps and splits them into the first slice and the later slices (as JSON).
    * @throws `log/invalid-entry`, `log/too-large`, `log/home-only`, and any error from the plan
    */
-  private async splitIntoSlices(account: string, { makes }: Plan, steps: Iterable<Step | undefined>, slices: Slices) {
+  private async splitIntoSlices(
+    account: string,
+    { makes }: BulkPlan,
+    steps: Iterable<BulkStep | undefined>,
+    slices: EventLoopYielder,
+  ) {
     const isFailedOver = this.deps.leases.current(account)?.standIn !== undefined;
     const texts: string[] = [];
-    let opening: Step[] = [];
-    let slice: Step[] = [];
+    let opening: BulkStep[] = [];
+    let slice: BulkStep[] = [];
     let weight = 0;
     for (const step of steps) {
-      const cost = step === undefined ? 1 : weightOf(checkDraft(step).bytes.byteLength);
-      if (step !== undefined && isFailedOver && isHomeOnly(step)) throw logErrors('home-only');
-      if (step !== undefined && isCreationOf(makes, step)) opening = [step, ...markedDeleted(makes, true)];
+      const cost = step === undefined ? 1 : getEntryWeight(validateDraftEntry(step).bytes.byteLength);
+      if (step !== undefined && isFailedOver && requiresHomeNode(step)) throw accountLogErrors('home-only');
+      if (step !== undefined && isCreationStep(makes, step)) opening = [step, ...buildDeletedFlagSteps(makes, true)];
       else if (step !== undefined) {
-        if (weight + cost > SLICE_WEIGHT && slice.length > 0 && !completesTheOneBefore(step)) {
+        if (weight + cost > BULK_SLICE_WEIGHT_MAX && slice.length > 0 && !belongsWithPreviousStep(step)) {
           texts.push(JSON.stringify(slice));
           [slice, weight] = [[], 0];
         }
@@ -231,15 +239,15 @@ export class Changes implements ChangeWriter, Part {
       }
       if (slices.isDue(cost)) await slices.pause();
     }
-    const [first = '[]', ...later] = [...texts, JSON.stringify([...slice, ...markedDeleted(makes, false)])];
+    const [first = '[]', ...later] = [...texts, JSON.stringify([...slice, ...buildDeletedFlagSteps(makes, false)])];
     await slices.pause();
-    return { first: [...opening, ...(JSON.parse(first) as Step[])], later };
+    return { first: [...opening, ...(JSON.parse(first) as BulkStep[])], later };
   }
 
   /** Appends one slice to the account log, and deletes the store rows with the keys `done` in the same batch. */
-  private async writeSlice(account: string, done: readonly string[], steps: readonly Step[], shift: number) {
+  private async writeSlice(account: string, done: readonly string[], steps: readonly BulkStep[], shift: number) {
     const { view } = await this.deps.log.append(account, (now) => ({
-      drafts: draftsOf(now, steps, shift),
+      drafts: convertStepsToDrafts(now, steps, shift),
       also: done.map(removal),
     }));
     return view;
@@ -263,24 +271,24 @@ export class Changes implements ChangeWriter, Part {
 
   private async finish(account: string, change: string, signal: AbortSignal): Promise<void> {
     const { store, leases, logger } = this.deps;
-    const slices = new Slices(FINISHING);
+    const slices = new EventLoopYielder(FINISHING);
     // Commit a no-op first: the store only learns the outcome of a failed write after a later write succeeds.
     await store.commit([removal(change)]);
     const head = keyOf(change, 0);
     const keys: string[] = [];
-    for await (const [key] of store.iterate(NS, below(change))) if (key !== head) keys.push(key);
+    for await (const [key] of store.iterate(NS, keyRangeUnder(change))) if (key !== head) keys.push(key);
     const begun = await store.get(NS, head);
     if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
-    const { epoch, shift } = storedHead.parse(readJson(begun));
+    const { epoch, shift } = storedChangeHeaderSchema.parse(readJson(begun));
     for (const [index, key] of keys.entries()) {
       const bytes = await store.get(NS, key);
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const steps = storedSlice.parse(readJson(bytes));
+      const steps = storedSliceSchema.parse(readJson(bytes));
       try {
         await this.deps.whenHere(account);
-        if (leases.current(account)?.epoch !== epoch) throw logErrors('not-home', { account });
+        if (leases.current(account)?.epoch !== epoch) throw accountLogErrors('not-home', { account });
         await this.writeSlice(account, key === keys.at(-1) ? [key, head] : [key], steps, shift);
       } catch (error) {
         if (!PERMANENT_ERRORS.some((code) => isDomainError(error, code))) throw error;
@@ -300,31 +308,31 @@ const FINISHING = 'finishing a bulk change';
 const PERMANENT_ERRORS = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
 
 function keyOf(change: string, index: number): string {
-  return `${change}/${numberKey(index)}`;
+  return `${change}/${toSortableKey(index)}`;
 }
 
 function removal(key: string): StoreOp {
   return { ns: NS, key, delete: true };
 }
 
-function nextHid(view: AccountView, { numbersIn }: Plan): number {
+function nextHid(view: AccountView, { numbersIn }: BulkPlan): number {
   return numbersIn === undefined ? 0 : view.nextHid(numbersIn);
 }
 
 /** Takes as many steps as fit in one slice and one event-loop turn. `isAll` is true if no steps remain. */
-function takeFirstSlice(steps: Iterator<Step | undefined>): { taken: Step[]; isAll: boolean } {
-  const taken: Step[] = [];
-  for (let looked = 0, weight = 0; looked <= 2 * STEPS_PER_TURN && weight <= SLICE_WEIGHT; looked++) {
+function takeFirstSlice(steps: Iterator<BulkStep | undefined>): { taken: BulkStep[]; isAll: boolean } {
+  const taken: BulkStep[] = [];
+  for (let looked = 0, weight = 0; looked <= 2 * STEPS_PER_YIELD && weight <= BULK_SLICE_WEIGHT_MAX; looked++) {
     const { done, value } = steps.next();
     if (done) return { taken, isAll: true };
     if (value === undefined) continue;
     taken.push(value);
-    weight += weightOf(JSON.stringify(value.payload).length);
+    weight += getEntryWeight(JSON.stringify(value.payload).length);
   }
   return { taken, isAll: false };
 }
 
-function* resumed(taken: readonly Step[], rest: Iterator<Step | undefined>): Iterable<Step | undefined> {
+function* resumed(taken: readonly BulkStep[], rest: Iterator<BulkStep | undefined>): Iterable<BulkStep | undefined> {
   yield* taken;
   for (let next = rest.next(); !next.done; next = rest.next()) yield next.value;
 }

@@ -1,6 +1,6 @@
 /** Describes a bulk change as a sequence of steps, and defines how the steps are split into slices. No I/O. */
 import { z } from 'zod';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 
 const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) });
@@ -9,18 +9,18 @@ const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) }
  * One log entry of a bulk change. New tags depend on the item's current tags, so `retag` is only applied when the slice
  * is written.
  */
-export interface Step extends Draft {
+export interface BulkStep extends DraftEntry {
   retag?: z.output<typeof retag> | undefined;
 }
 
-export interface Plan {
+export interface BulkPlan {
   /** Constant label of the operation, for log messages. */
   name: string;
   /**
    * Generates the steps of the change. Called once; throws to reject the whole change. Yields `undefined` for each item
    * that is inspected but not changed, because other requests can only run between two values.
    */
-  steps(view: AccountView): Iterable<Step | undefined>;
+  steps(view: AccountView): Iterable<BulkStep | undefined>;
   /** The history or collection that the steps create. It is marked deleted while incomplete, so that it is not used. */
   makes?: { kind: 'history' | 'collection'; id: string };
   /**
@@ -31,14 +31,14 @@ export interface Plan {
 }
 
 /** Schema of the store row which records that a bulk change has started. */
-export const storedHead = z.object({
+export const storedChangeHeaderSchema = z.object({
   epoch: z.number(),
   /** Offset to add to the planned hids: the number of hids assigned to other items during planning. */
   shift: z.number(),
 });
 
 /** Schema of a stored slice that has not yet been written to the account log. */
-export const storedSlice = z.array(
+export const storedSliceSchema = z.array(
   z.object({
     type: z.string(),
     payload: z.custom<JsonObject>((value) => typeof value === 'object' && value !== null),
@@ -50,11 +50,11 @@ export const storedSlice = z.array(
  * Maximum weight of a slice, in small entries. Writing this many takes about 5 to 10 ms, and another user's request
  * needs several event-loop turns.
  */
-export const SLICE_WEIGHT = 64;
+export const BULK_SLICE_WEIGHT_MAX = 64;
 /** Number of bytes in an entry that cost as much to write as one additional entry. */
 const BYTES_PER_WEIGHT = 512;
 
-export function weightOf(bytes: number): number {
+export function getEntryWeight(bytes: number): number {
   return 1 + Math.floor(bytes / BYTES_PER_WEIGHT);
 }
 
@@ -62,19 +62,19 @@ export function weightOf(bytes: number): number {
  * Whether the step must be in the same slice as the previous step. Otherwise an imported job without its outcome would
  * be run, or a dataset would lack files.
  */
-export function completesTheOneBefore({ type }: Step): boolean {
+export function belongsWithPreviousStep({ type }: BulkStep): boolean {
   return type === 'job.outcome' || type === 'dataset.files';
 }
 
-export function isCreationOf(created: Plan['makes'], { type, payload }: Step): boolean {
+export function isCreationStep(created: BulkPlan['makes'], { type, payload }: BulkStep): boolean {
   return created !== undefined && type === `${created.kind}.created` && payload.id === created.id;
 }
 
-export function markedDeleted(created: Plan['makes'], deleted: boolean): Step[] {
+export function buildDeletedFlagSteps(created: BulkPlan['makes'], deleted: boolean): BulkStep[] {
   return created === undefined ? [] : [{ type: `${created.kind}.updated`, payload: { id: created.id, deleted } }];
 }
 
-export function draftsOf(now: AccountView, steps: readonly Step[], shift = 0): Draft[] {
+export function convertStepsToDrafts(now: AccountView, steps: readonly BulkStep[], shift = 0): DraftEntry[] {
   return steps.map(({ type, payload, retag }) => {
     if (retag !== undefined) {
       const before = now.get(type === 'dataset.updated' ? 'dataset' : 'collection', String(payload.id))?.tags ?? [];

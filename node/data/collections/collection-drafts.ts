@@ -1,12 +1,12 @@
 /** Builds the log entries for the elements of a new or copied collection, at any nesting depth. No I/O. */
 
-import { draftOf, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { createDraftEntry, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { jsonBytes } from '../datasets/outcome-size.js';
-import { ENTRY_BYTES, portions } from '../datasets/portions.js';
-import { NESTING_MAX, placesIn } from './places.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { getJsonByteLength } from '../datasets/outcome-size.js';
+import { ENTRY_PART_BYTES_MAX, splitIntoEntryParts } from '../datasets/portions.js';
+import { COLLECTION_NESTING_MAX, listCollectionSlots } from './traversal.js';
 
 /** Maximum number of elements in one log entry, as allowed by the schemas in entries.ts. */
 const ELEMENTS_PER_PART = 1000;
@@ -23,22 +23,22 @@ interface Item {
  * The elements at one nesting level of a collection. `inner` is a nested collection, possibly empty, that is created
  * along with it; `fields` are added to the nested collection's entry.
  */
-export type Level = ({ identifier: string } & (Item | { inner: Level; fields?: JsonObject }))[];
+export type ElementTree = ({ identifier: string } & (Item | { inner: ElementTree; fields?: JsonObject }))[];
 
 /** A collection element with its path of identifiers, from the outermost list down to the element. */
-export interface Member extends Item {
+export interface ElementWithPath extends Item {
   identifiers: readonly string[];
 }
 
 const EMPTY_LIST = 'empty list';
 
 /** Returns the placeholder element for an empty nested list. */
-export function emptyList({ identifiers }: Pick<Member, 'identifiers'>): Member {
+export function createEmptyListElement({ identifiers }: Pick<ElementWithPath, 'identifiers'>): ElementWithPath {
   return { identifiers, kind: 'collection', id: EMPTY_LIST };
 }
 
 /** Fields shared by a collection and its nested collections. `collectionType` is shortened at each level. */
-export interface LevelBase {
+export interface SharedCollectionFields {
   history: string;
   hid: number;
   createdAt: number;
@@ -47,34 +47,42 @@ export interface LevelBase {
 }
 
 /** Builds the `collection.created` entry, followed by separate row entries if the sample sheet is too large for it. */
-export function creationDrafts(created: EntryPayload<'collection.created'>): Draft[] {
+export function buildNewCollectionDrafts(created: EntryPayload<'collection.created'>): DraftEntry[] {
   const { id, sheet } = created;
-  if (sheet === undefined || jsonBytes(sheet) <= ENTRY_BYTES) return [draftOf('collection.created', created)];
+  if (sheet === undefined || getJsonByteLength(sheet) <= ENTRY_PART_BYTES_MAX)
+    return [createDraftEntry('collection.created', created)];
   const rowCount = Object.keys(sheet.rows).length;
   return [
-    draftOf('collection.created', { ...created, sheet: { ...sheet, rows: {} }, rowCount }),
-    ...rowDrafts(id, sheet.rows),
+    createDraftEntry('collection.created', { ...created, sheet: { ...sheet, rows: {} }, rowCount }),
+    ...buildSheetRowDrafts(id, sheet.rows),
   ];
 }
 
 /** Splits the rows of a sample sheet into entries small enough for the account log. */
-export function rowDrafts(id: string, byIdentifier: SampleSheet['rows']): Draft[] {
+export function buildSheetRowDrafts(id: string, byIdentifier: SampleSheet['rows']): DraftEntry[] {
   const rows = Object.entries(byIdentifier).map(([identifier, values]) => ({ identifier, values }));
-  return portions(rows, ROWS_PER_PART).map((portion, part) => draftOf('collection.rows', { id, part, rows: portion }));
+  return splitIntoEntryParts(rows, ROWS_PER_PART).map((portion, part) =>
+    createDraftEntry('collection.rows', { id, part, rows: portion }),
+  );
 }
 
 /** Builds the entries for a collection's elements and nested collections, each small enough for the account log. */
-export function levelDrafts(id: string, level: Level, base: LevelBase, precedence: JsonObject = AT_CREATION): Draft[] {
-  return [...levelSteps(id, level, base, precedence)];
+export function buildElementTreeDrafts(
+  id: string,
+  level: ElementTree,
+  base: SharedCollectionFields,
+  precedence: JsonObject = AT_CREATION,
+): DraftEntry[] {
+  return [...generateElementTreeDrafts(id, level, base, precedence)];
 }
 
 /** Lazily generates the log entries for a collection's elements and nested collections. */
-export function* levelSteps(
+export function* generateElementTreeDrafts(
   id: string,
-  level: Level,
-  base: LevelBase,
+  level: ElementTree,
+  base: SharedCollectionFields,
   precedence: JsonObject = AT_CREATION,
-): Iterable<Draft> {
+): Iterable<DraftEntry> {
   const inner = { ...base, collectionType: base.collectionType.split(':').slice(1).join(':') || 'list' };
   const elements: JsonValue[] = [];
   for (const one of level) {
@@ -83,24 +91,24 @@ export function* levelSteps(
       elements.push({ identifier, kind: one.kind, id: one.id });
       continue;
     }
-    const innerId = innerCollectionId(id, identifier);
+    const innerId = deriveNestedCollectionId(id, identifier);
     yield {
       type: 'collection.created',
       payload: { ...inner, ...one.fields, id: innerId, name: identifier, elements: [], parent: id },
     };
-    yield* levelSteps(innerId, one.inner, inner, precedence);
+    yield* generateElementTreeDrafts(innerId, one.inner, inner, precedence);
     elements.push({ identifier, kind: 'collection', id: innerId });
   }
-  yield* elementDrafts(id, elements, precedence);
+  yield* buildElementDrafts(id, elements, precedence);
 }
 
-export function innerCollectionId(parent: string, identifier: string): string {
-  return derivedId(parent, `inner/${identifier}`);
+export function deriveNestedCollectionId(parent: string, identifier: string): string {
+  return deriveEntityId(parent, `inner/${identifier}`);
 }
 
 /** Splits elements into `collection.elements` entries. Returns at least one, so an empty collection is recorded too. */
-export function elementDrafts(id: string, elements: readonly JsonValue[], precedence: JsonObject): Draft[] {
-  const parts = portions(elements, ELEMENTS_PER_PART);
+export function buildElementDrafts(id: string, elements: readonly JsonValue[], precedence: JsonObject): DraftEntry[] {
+  const parts = splitIntoEntryParts(elements, ELEMENTS_PER_PART);
   return (parts.length > 0 ? parts : [[]]).map((portion, part) => ({
     type: 'collection.elements',
     payload: { id, part, ...precedence, elements: portion },
@@ -111,8 +119,8 @@ export function elementDrafts(id: string, elements: readonly JsonValue[], preced
  * Builds the nested element tree from identifier paths. Nested lists come first, in order of first appearance. If two
  * elements have the same path, the last one wins.
  */
-export function levelFrom(members: readonly Member[]): Level {
-  const lists = new Map<string, Member[]>();
+export function buildElementTree(members: readonly ElementWithPath[]): ElementTree {
+  const lists = new Map<string, ElementWithPath[]>();
   const items = new Map<string, Item>();
   for (const { identifiers, kind, id } of members) {
     const [identifier = '', ...rest] = identifiers;
@@ -129,22 +137,25 @@ export function levelFrom(members: readonly Member[]): Level {
     list.push({ identifiers: rest, kind, id });
   }
   return [
-    ...Array.from(lists, ([identifier, list]) => ({ identifier, inner: levelFrom(list) })),
+    ...Array.from(lists, ([identifier, list]) => ({ identifier, inner: buildElementTree(list) })),
     ...Array.from(items, ([identifier, item]) => ({ identifier, ...item })),
   ];
 }
 
 /** Returns a collection's element tree with each dataset replaced, or undefined if one has no replacement. */
-export function levelOf(
+export function mapCollectionDatasets(
   view: AccountView,
   record: CollectionRecord,
   replace: (dataset: string) => string | undefined,
   depth = 0,
-): Level | undefined {
-  const level: Level = [];
-  for (const { identifier, dataset, collection } of placesIn(view, record)) {
+): ElementTree | undefined {
+  const level: ElementTree = [];
+  for (const { identifier, dataset, collection } of listCollectionSlots(view, record)) {
     const other = dataset && replace(dataset.id);
-    const inner = collection && depth < NESTING_MAX ? levelOf(view, collection, replace, depth + 1) : undefined;
+    const inner =
+      collection && depth < COLLECTION_NESTING_MAX
+        ? mapCollectionDatasets(view, collection, replace, depth + 1)
+        : undefined;
     if (other !== undefined) level.push({ identifier, kind: 'dataset', id: other });
     else if (inner) level.push({ identifier, inner });
     else return undefined;

@@ -8,38 +8,38 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { type ChangeWriter, writerOf } from '../bulk/changes.js';
-import type { Step } from '../bulk/plan.js';
-import { withFileDrafts } from '../datasets/content-files.js';
-import { copyDraft } from '../datasets/copies.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import type { BulkStep } from '../bulk/plan.js';
+import { splitLongFileLists } from '../datasets/content-files.js';
+import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import type { DeletionListener } from '../datasets/deletion-listener.js';
 import { datasetErrors } from '../datasets/errors.js';
 import {
-  type CollectionFacts,
-  collectionFacts,
-  type DatasetFacts,
-  datasetFacts,
+  type CollectionInfo,
+  type DatasetInfo,
+  getCollectionInfo,
+  getDatasetInfo,
   type JobActivity,
-} from '../datasets/facts.js';
-import { readElements } from '../datasets/long-lists.js';
+} from '../datasets/item-info.js';
+import { preloadCollectionElements } from '../datasets/long-lists.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
-import { JobLinks } from '../provenance/job-links.js';
-import type { MayRead } from '../provenance/lineage.js';
-import { withDefaultAccess } from '../sharing/restrictions.js';
-import { creationDrafts, type Level, levelSteps } from './collection-drafts.js';
-import { elementsOf, type NewElement, type PlainElement, plainElements } from './new-collection.js';
+import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { applyDefaultAccess } from '../sharing/restrictions.js';
+import { buildNewCollectionDrafts, type ElementTree, generateElementTreeDrafts } from './collection-drafts.js';
+import { getElementsForCopy, type NewElement, type ResolvedElement, resolveNewElements } from './new-collection.js';
 import {
-  collectionsIn,
-  datasetsIn,
-  eachPlace,
-  findPlace,
-  missingRows,
-  NESTING_MAX,
-  type Place,
-  placesIn,
-} from './places.js';
+  COLLECTION_NESTING_MAX,
+  type CollectionSlot,
+  countMissingSheetRows,
+  findCollectionSlot,
+  iterateCollectionDatasets,
+  iterateCollectionSlots,
+  iterateNestedCollections,
+  listCollectionSlots,
+} from './traversal.js';
 
 export interface CollectionsDeps {
   log: Pick<AccountLog, 'append'>;
@@ -65,18 +65,18 @@ export interface NewCollection {
 /** The account from which a collection is copied, and the copying user's read permissions in it. */
 export interface CollectionSource {
   view: AccountView;
-  mayRead?: MayRead;
+  mayRead?: ReadPermissionCheck;
 }
 
-export interface ElementFacts {
+export interface CollectionElementInfo {
   identifier: string;
   index: number;
   /** Id of this element of this collection. It is derived, because elements are not separate records. */
   id: string;
-  dataset?: DatasetFacts;
-  collection?: CollectionFacts;
+  dataset?: DatasetInfo;
+  collection?: CollectionInfo;
   /** Elements of the nested collection, if they were requested. */
-  elements?: ElementFacts[];
+  elements?: CollectionElementInfo[];
 }
 
 export class Collections {
@@ -91,8 +91,8 @@ export class Collections {
    * Returns a collection with its computed state.
    * @throws `datasets/collection-not-found`, `datasets/not-in-history`
    */
-  get(view: AccountView | undefined, id: string, history?: string): CollectionFacts {
-    return collectionFacts(view as AccountView, requireCollection(view, id, history), this.deps.activity);
+  get(view: AccountView | undefined, id: string, history?: string): CollectionInfo {
+    return getCollectionInfo(view as AccountView, requireCollection(view, id, history), this.deps.activity);
   }
 
   /** Like `get`, but returns only the collection's record, without reading its elements. */
@@ -101,18 +101,22 @@ export class Collections {
   }
 
   /** Like `get`, but loads the elements of a large collection in batches that yield to the event loop. */
-  async read(view: AccountView, id: string, history?: string): Promise<CollectionFacts> {
-    await readElements(view, requireCollection(view, id, history), new Slices('reading a collection'));
+  async read(view: AccountView, id: string, history?: string): Promise<CollectionInfo> {
+    await preloadCollectionElements(
+      view,
+      requireCollection(view, id, history),
+      new EventLoopYielder('reading a collection'),
+    );
     return this.get(view, id);
   }
 
   /** Returns the collections that directly contain the dataset. */
-  async holding(view: AccountView, dataset: string): Promise<CollectionFacts[]> {
+  async holding(view: AccountView, dataset: string): Promise<CollectionInfo[]> {
     const ids: string[] = [];
-    await new Slices('searching collections').each(view.list('collection'), ({ id, elements }) => {
+    await new EventLoopYielder('searching collections').each(view.list('collection'), ({ id, elements }) => {
       if (elements.some((element) => element.id === dataset)) ids.push(id);
     });
-    const found: CollectionFacts[] = [];
+    const found: CollectionInfo[] = [];
     for (const id of ids) found.push(await this.read(view, id));
     return found;
   }
@@ -121,30 +125,34 @@ export class Collections {
    * Returns the collection `id`, which must be `outer` or nested in it at any depth.
    * @throws `datasets/collection-not-found`
    */
-  within(view: AccountView | undefined, outer: string, id: string): CollectionFacts {
+  within(view: AccountView | undefined, outer: string, id: string): CollectionInfo {
     const record = requireCollection(view, outer);
-    for (const one of collectionsIn(view as AccountView, record)) {
-      if (one.id === id) return collectionFacts(view as AccountView, one, this.deps.activity);
+    for (const one of iterateNestedCollections(view as AccountView, record)) {
+      if (one.id === id) return getCollectionInfo(view as AccountView, one, this.deps.activity);
     }
     throw datasetErrors('collection-not-found', { id });
   }
 
   /** Returns a collection's elements, expanding `depth` levels of nested collections (all by default). */
-  elements(view: AccountView, { record }: Pick<CollectionFacts, 'record'>, depth = NESTING_MAX): ElementFacts[] {
-    return placesIn(view, record).map((place) => this.describe(view, place, depth));
+  elements(
+    view: AccountView,
+    { record }: Pick<CollectionInfo, 'record'>,
+    depth = COLLECTION_NESTING_MAX,
+  ): CollectionElementInfo[] {
+    return listCollectionSlots(view, record).map((place) => this.describe(view, place, depth));
   }
 
   /** Iterates over the elements from index `from` to `to` (exclusive), without expanding nested collections. */
   eachElement(
     view: AccountView,
-    { record }: Pick<CollectionFacts, 'record'>,
+    { record }: Pick<CollectionInfo, 'record'>,
     from?: number,
     to?: number,
-  ): Iterable<ElementFacts> {
-    const describe = (place: Place) => this.describe(view, place, 0);
+  ): Iterable<CollectionElementInfo> {
+    const describe = (place: CollectionSlot) => this.describe(view, place, 0);
     return {
       *[Symbol.iterator]() {
-        for (const place of eachPlace(view, record, from, to)) yield describe(place);
+        for (const place of iterateCollectionSlots(view, record, from, to)) yield describe(place);
       },
     };
   }
@@ -153,22 +161,22 @@ export class Collections {
    * Finds a collection element by id. `outer` is the id of its top-level collection.
    * @throws `datasets/element-not-found`
    */
-  element(view: AccountView, id: string): { element: ElementFacts; outer: string } {
-    const found = findPlace(view, id);
+  element(view: AccountView, id: string): { element: CollectionElementInfo; outer: string } {
+    const found = findCollectionSlot(view, id);
     if (found === undefined) throw datasetErrors('element-not-found', { id });
-    return { element: this.describe(view, found.place, NESTING_MAX), outer: found.outer.id };
+    return { element: this.describe(view, found.place, COLLECTION_NESTING_MAX), outer: found.outer.id };
   }
 
   private describe(
     view: AccountView,
-    { id, index, identifier, dataset, collection }: Place,
+    { id, index, identifier, dataset, collection }: CollectionSlot,
     depth: number,
-  ): ElementFacts {
+  ): CollectionElementInfo {
     const { activity } = this.deps;
     const place = { id, index, identifier };
-    if (dataset) return { ...place, dataset: datasetFacts(view, dataset, activity) };
+    if (dataset) return { ...place, dataset: getDatasetInfo(view, dataset, activity) };
     if (collection === undefined) return place;
-    const facts = collectionFacts(view, collection, activity);
+    const facts = getCollectionInfo(view, collection, activity);
     return depth > 0
       ? { ...place, collection: facts, elements: this.elements(view, facts, depth - 1) }
       : { ...place, collection: facts };
@@ -176,9 +184,9 @@ export class Collections {
 
   /**
    * Creates a collection in a history.
-   * @throws `datasets/not-found`, `datasets/purged`, `datasets/not-ready`, and the errors of `plainElements`
+   * @throws `datasets/not-found`, `datasets/purged`, `datasets/not-ready`, and the errors of `resolveNewElements`
    */
-  create(account: string, request: NewCollection): Promise<CollectionFacts> {
+  create(account: string, request: NewCollection): Promise<CollectionInfo> {
     return this.writeCollection(account, request.history, (now, id) => this.steps(now, id, request));
   }
 
@@ -190,15 +198,15 @@ export class Collections {
     account: string,
     source: string,
     options: { history: string; copyElements: boolean; from?: CollectionSource },
-  ): Promise<CollectionFacts> {
+  ): Promise<CollectionInfo> {
     return this.writeCollection(account, options.history, (now, id) => {
       const from = options.from ?? { view: now };
       const record = requireCollection(from.view, source);
-      if (missingRows(record) > 0) {
+      if (countMissingSheetRows(record) > 0) {
         throw datasetErrors('bad-collection', { reason: 'some rows of the original have not reached this node yet' });
       }
       const { name, collectionType: type, tags, sheet } = record;
-      const elements = elementsOf(from.view, source);
+      const elements = getElementsForCopy(from.view, source);
       return this.steps(
         now,
         id,
@@ -220,10 +228,10 @@ export class Collections {
   private async writeCollection(
     account: string,
     history: string,
-    steps: (now: AccountView, id: string) => Iterable<Step | undefined>,
-  ): Promise<CollectionFacts> {
+    steps: (now: AccountView, id: string) => Iterable<BulkStep | undefined>,
+  ): Promise<CollectionInfo> {
     const id = this.deps.ids.next();
-    const view = await writerOf(this.deps).write(account, {
+    const view = await getChangeWriter(this.deps).write(account, {
       name: 'creating a collection',
       makes: { kind: 'collection', id },
       numbersIn: history,
@@ -237,19 +245,19 @@ export class Collections {
     id: string,
     request: NewCollection,
     { view: source, mayRead, original }: CollectionSource & { original?: CollectionRecord } = { view: now },
-  ): Iterable<Step | undefined> {
+  ): Iterable<BulkStep | undefined> {
     const { history, name, type } = request;
     const { ids, clock } = this.deps;
     const at = clock.now();
     let hid = now.nextHid(history);
     const sharesJob = source.account === now.account;
     const roles = sharesJob ? undefined : now.get('history', history)?.newAccess;
-    const links = new JobLinks(source, { account: now.account, history, mayRead });
+    const links = new CopyProvenanceLinker(source, { account: now.account, history, mayRead });
     function* member({
       identifier,
       dataset,
       tags,
-    }: Extract<PlainElement, { dataset: string }>): Generator<Step | undefined, string> {
+    }: Extract<ResolvedElement, { dataset: string }>): Generator<BulkStep | undefined, string> {
       const record = source.get('dataset', dataset);
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
       if (!sharesJob && !mayRead?.('dataset', dataset)) throw datasetErrors('not-accessible');
@@ -261,15 +269,15 @@ export class Collections {
         return dataset;
       }
       const copy = ids.next();
-      const draft = copyDraft(source, record, { id: copy, history, hid, at, sharesJob });
+      const draft = buildDatasetCopyDraft(source, record, { id: copy, history, hid, at, sharesJob });
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
-      const { payload } = withDefaultAccess(links.dataset(record, draft), roles);
-      yield* withFileDrafts([{ ...draft, payload: { ...payload, ...tagged, visible: false, name: identifier } }]);
+      const { payload } = applyDefaultAccess(links.dataset(record, draft), roles);
+      yield* splitLongFileLists([{ ...draft, payload: { ...payload, ...tagged, visible: false, name: identifier } }]);
       hid += 1;
       return copy;
     }
-    function* levelOf(elements: readonly PlainElement[]): Generator<Step | undefined, Level> {
-      const level: Level = [];
+    function* levelOf(elements: readonly ResolvedElement[]): Generator<BulkStep | undefined, ElementTree> {
+      const level: ElementTree = [];
       for (const element of elements) {
         const { identifier } = element;
         if ('elements' in element) level.push({ identifier, inner: yield* levelOf(element.elements) });
@@ -277,9 +285,9 @@ export class Collections {
       }
       return level;
     }
-    const members = yield* levelOf(plainElements(source, type, request.elements));
+    const members = yield* levelOf(resolveNewElements(source, type, request.elements));
     const copied = original && links.collection(original, id, members);
-    yield* creationDrafts({
+    yield* buildNewCollectionDrafts({
       ...copied?.fields,
       id,
       history,
@@ -291,7 +299,12 @@ export class Collections {
       ...(request.tags ? { tags: [...request.tags] } : {}),
       ...(request.sheet ? { sheet: request.sheet } : {}),
     });
-    yield* levelSteps(id, copied?.level ?? members, { history, hid, createdAt: at, collectionType: type });
+    yield* generateElementTreeDrafts(id, copied?.level ?? members, {
+      history,
+      hid,
+      createdAt: at,
+      collectionType: type,
+    });
     yield* links.jobDrafts(now);
   }
 
@@ -299,7 +312,7 @@ export class Collections {
     account: string,
     id: string,
     change: Omit<EntryPayload<'collection.updated'>, 'id'>,
-  ): Promise<CollectionFacts> {
+  ): Promise<CollectionInfo> {
     const { view } = await this.deps.log.append(account, (now) => {
       requireMutableHistory(now, requireCollection(now, id).history);
       const fields: JsonObject = {};
@@ -310,15 +323,15 @@ export class Collections {
   }
 
   /** Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. */
-  async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionFacts> {
-    const view = await writerOf(this.deps).write(account, {
+  async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionInfo> {
+    const view = await getChangeWriter(this.deps).write(account, {
       name: 'deleting a collection',
-      *steps(now): Iterable<Step> {
+      *steps(now): Iterable<BulkStep> {
         const record = requireCollection(now, id);
         requireMutableHistory(now, record.history);
         yield { type: 'collection.updated', payload: { id, deleted: true } };
         if (!options.recursive && !options.purge) return;
-        for (const dataset of datasetsIn(now, record)) {
+        for (const dataset of iterateCollectionDatasets(now, record)) {
           yield { type: 'dataset.updated', payload: { id: dataset.id, deleted: true } };
           if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
         }

@@ -1,8 +1,8 @@
 /** Validates the type and elements of a new collection before anything is written. No I/O. */
 import type { AccountView } from '../../../protocol/account/records.js';
-import { isSheetType } from '../../toolbox/parameters/collection-type.js';
+import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
-import { placesIn } from './places.js';
+import { listCollectionSlots } from './traversal.js';
 
 export type NewElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
   | { dataset: string; tags?: readonly string[] }
@@ -13,32 +13,36 @@ export type NewElement = { identifier: string } /** `tags` are added to the data
 );
 
 /** An element of a new collection, with references to existing collections replaced by their elements. */
-export type PlainElement = { identifier: string } & (
+export type ResolvedElement = { identifier: string } & (
   | { dataset: string; tags?: readonly string[] }
-  | { elements: PlainElement[] }
+  | { elements: ResolvedElement[] }
 );
 
-export const ELEMENTS_MAX = 10_000;
+export const COLLECTION_ELEMENTS_MAX = 10_000;
 /** Maximum number of nesting levels in a collection type. */
-export const RANKS_MAX = 4;
+export const COLLECTION_LEVELS_MAX = 4;
 const RANKS = ['list', 'paired', 'paired_or_unpaired'] as const;
 
 /**
  * Validates the requested elements against the collection type, and expands references to existing collections.
  * @throws `datasets/collection-type`, `datasets/bad-collection`, `datasets/collection-not-found`
  */
-export function plainElements(view: AccountView, type: string, elements: readonly NewElement[]): PlainElement[] {
-  return new ElementResolver(view).group(elements, ranksOf(type));
+export function resolveNewElements(
+  view: AccountView,
+  type: string,
+  elements: readonly NewElement[],
+): ResolvedElement[] {
+  return new ElementResolver(view).group(elements, splitCollectionType(type));
 }
 
 /**
  * Splits a collection type such as `list:paired` into its levels, outermost first.
  * @throws `datasets/collection-type`
  */
-export function ranksOf(type: string): string[] {
+export function splitCollectionType(type: string): string[] {
   const ranks = type.split(':');
-  const plain = isSheetType(type) ? ranks.slice(1) : ranks;
-  if (ranks.length > RANKS_MAX || !plain.every((rank) => (RANKS as readonly string[]).includes(rank))) {
+  const plain = isSampleSheetType(type) ? ranks.slice(1) : ranks;
+  if (ranks.length > COLLECTION_LEVELS_MAX || !plain.every((rank) => (RANKS as readonly string[]).includes(rank))) {
     throw datasetErrors('collection-type', {
       type,
       ranks: [...RANKS, 'and sample_sheet (outermost level only)'].join(', '),
@@ -51,7 +55,7 @@ export function ranksOf(type: string): string[] {
  * Returns the reason why datasets with these identifier paths do not form a collection of the type, or undefined if
  * they do.
  */
-export function misfitOf(type: string, places: readonly (readonly string[])[]): string | undefined {
+export function findCollectionTypeMismatch(type: string, places: readonly (readonly string[])[]): string | undefined {
   const ranks = type.split(':');
   const wrong = places.find((place) => place.length !== ranks.length);
   if (wrong !== undefined) {
@@ -85,9 +89,10 @@ class ElementResolver {
 
   constructor(private readonly view: AccountView) {}
 
-  group(elements: readonly NewElement[], ranks: readonly string[]): PlainElement[] {
+  group(elements: readonly NewElement[], ranks: readonly string[]): ResolvedElement[] {
     this.count += elements.length;
-    if (this.count > ELEMENTS_MAX) throw badCollection(`it would have more than ${ELEMENTS_MAX} elements`);
+    if (this.count > COLLECTION_ELEMENTS_MAX)
+      throw badCollection(`it would have more than ${COLLECTION_ELEMENTS_MAX} elements`);
     checkNames(
       elements.map(({ identifier }) => identifier),
       ranks[0] ?? '',
@@ -97,7 +102,7 @@ class ElementResolver {
     return (isSwapped ? [...elements].reverse() : elements).map((element) => this.one(element, ranks.slice(1)));
   }
 
-  private one(element: NewElement, inner: readonly string[]): PlainElement {
+  private one(element: NewElement, inner: readonly string[]): ResolvedElement {
     const { identifier } = element;
     const type = inner.join(':');
     if ('dataset' in element) {
@@ -109,7 +114,7 @@ class ElementResolver {
     if (actualType !== undefined && actualType !== type) {
       throw badCollection(`its element "${identifier}" must be a collection of type ${type}, not ${actualType}`);
     }
-    const elements = 'collection' in element ? elementsOf(this.view, element.collection) : element.elements;
+    const elements = 'collection' in element ? getElementsForCopy(this.view, element.collection) : element.elements;
     return { identifier, elements: this.group(elements, inner) };
   }
 
@@ -124,10 +129,10 @@ class ElementResolver {
  * Returns an existing collection's elements in the form used by a creation request.
  * @throws `datasets/collection-not-found`
  */
-export function elementsOf(view: AccountView, id: string): NewElement[] {
+export function getElementsForCopy(view: AccountView, id: string): NewElement[] {
   const record = view.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
-  return placesIn(view, record).flatMap(({ identifier, dataset, collection }): NewElement[] => {
+  return listCollectionSlots(view, record).flatMap(({ identifier, dataset, collection }): NewElement[] => {
     if (dataset) return [{ identifier, dataset: dataset.id }];
     return collection ? [{ identifier, collection: collection.id }] : [];
   });

@@ -6,8 +6,8 @@
 
 import { z } from 'zod';
 import { type SampleSheet, sampleSheet } from '../../../protocol/account/entries.js';
-import { BoundedPattern, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
-import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
+import { InvalidPatternError, StepBudget, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 
@@ -55,20 +55,20 @@ const column = sampleSheet.shape.columns.element
   });
 
 /** Strict schema of the column definitions in a request. Definitions in the account log are parsed more leniently. */
-export const columnDefinitions = z.preprocess((columns) => {
-  checkPatterns(columns, 'The list of columns');
+export const columnDefinitionsSchema = z.preprocess((columns) => {
+  enforceRegexBudget(columns, 'The list of columns');
   return columns;
 }, z.array(column).max(100));
 
 /** Validates a cell. Returns the problem as a phrase to follow the column name, or undefined if the cell is valid. */
-export type CheckCell = (value: SheetCell) => string | undefined;
+export type CellValidator = (value: SheetCell) => string | undefined;
 
 /** Creates the validator for a column. `identifiers` are the element names; all columns share the `effort` budget. */
-export function columnCheck(
+export function createColumnValidator(
   { type, optional, restrictions, validators }: SheetColumn,
   identifiers: ReadonlySet<string>,
-  effort = sheetEffort(),
-): CheckCell {
+  effort = createSheetRegexBudget(),
+): CellValidator {
   const rules = (validators ?? []).flatMap((one) => ruleOf(one as ColumnValidator, effort));
   const allowed = restrictions && new Set(restrictions);
   return (value) => {
@@ -85,8 +85,8 @@ export function columnCheck(
   };
 }
 
-export function sheetEffort(rows = 0): Effort {
-  return new Effort(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
+export function createSheetRegexBudget(rows = 0): StepBudget {
+  return new StepBudget(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
 }
 
 function isOfType(value: SheetCell, type: Exclude<SheetColumn['type'], 'element_identifier'>): boolean {
@@ -94,7 +94,7 @@ function isOfType(value: SheetCell, type: Exclude<SheetColumn['type'], 'element_
   return typeof value === { string: 'string', float: 'number', boolean: 'boolean' }[type];
 }
 
-function ruleOf({ type, ...options }: ColumnValidator, effort: Effort): CheckCell[] {
+function ruleOf({ type, ...options }: ColumnValidator, effort: StepBudget): CellValidator[] {
   const spot = { file: 'column_definitions', line: 1 };
   const text = 'expression' in options ? options.expression : '';
   const attributes = Object.entries(options).flatMap(([name, value]) =>
@@ -117,9 +117,9 @@ function ruleOf({ type, ...options }: ColumnValidator, effort: Effort): CheckCel
 
 function isPattern(source: string, context: z.RefinementCtx): void {
   try {
-    new BoundedPattern(source);
+    new StepLimitedRegex(source);
   } catch (error) {
-    if (!(error instanceof PatternRefused)) throw error;
+    if (!(error instanceof InvalidPatternError)) throw error;
     context.addIssue({ code: 'custom', message: `is not a supported regular expression: ${error.message}` });
   }
 }

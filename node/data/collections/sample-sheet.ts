@@ -1,10 +1,10 @@
 /** Validates sample sheets (lists with a row of values for each element) as Galaxy does. No I/O. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
-import { isSheetType } from '../../toolbox/parameters/collection-type.js';
+import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
-import { jsonBytes } from '../datasets/outcome-size.js';
-import { ENTRY_BYTES } from '../datasets/portions.js';
-import { columnCheck, sheetEffort } from './sample-sheet-columns.js';
+import { getJsonByteLength } from '../datasets/outcome-size.js';
+import { ENTRY_PART_BYTES_MAX } from '../datasets/portions.js';
+import { createColumnValidator, createSheetRegexBudget } from './sample-sheet-columns.js';
 
 /** Maximum JSON size of a sample sheet's columns and rows, which are loaded and stored as one record. */
 const SHEET_BYTES_MAX = 4 * 1024 ** 2;
@@ -15,7 +15,7 @@ const VALIDATIONS_MAX = 500_000;
  * Validates a sample sheet's rows against its columns. `identifiers` are the element names, if known yet.
  * @throws `datasets/bad-collection`
  */
-export function checkedSheet(
+export function validateSampleSheet(
   type: string,
   {
     columns,
@@ -24,7 +24,7 @@ export function checkedSheet(
   identifiers: readonly string[] | undefined,
 ): SampleSheet | undefined {
   if (!columns?.length) return undefined;
-  if (!isSheetType(type)) throw badCollection(`only a sample_sheet can have columns, not a ${type}`);
+  if (!isSampleSheetType(type)) throw badCollection(`only a sample_sheet can have columns, not a ${type}`);
   const names = new Set(identifiers ?? Object.keys(rows ?? {}));
   // The size is checked first, because it bounds the work of the validators.
   const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
@@ -33,8 +33,8 @@ export function checkedSheet(
   if (validations > VALIDATIONS_MAX) {
     throw badCollection(`its rows need ${validations} validator checks, but the limit is ${VALIDATIONS_MAX}`);
   }
-  const effort = sheetEffort(names.size);
-  const checks = columns.map((column) => columnCheck(column, names, effort));
+  const effort = createSheetRegexBudget(names.size);
+  const checks = columns.map((column) => createColumnValidator(column, names, effort));
   for (const name of names) {
     const row = Object.hasOwn(rows ?? {}, name) ? rows?.[name] : undefined;
     if (row === undefined) throw badCollection(`there is no row for "${name}"`);
@@ -61,12 +61,12 @@ export function checkedSheet(
 export function checkSheetSize(sheet: SampleSheet): void {
   checkSize('its rows', sheet, SHEET_BYTES_MAX);
   // Neither the columns nor a single row can be split over entries.
-  checkSize('its column definitions', { ...sheet, rows: {} }, ENTRY_BYTES);
-  for (const [name, row] of Object.entries(sheet.rows)) checkSize(`the values of "${name}"`, row, ENTRY_BYTES);
+  checkSize('its column definitions', { ...sheet, rows: {} }, ENTRY_PART_BYTES_MAX);
+  for (const [name, row] of Object.entries(sheet.rows)) checkSize(`the values of "${name}"`, row, ENTRY_PART_BYTES_MAX);
 }
 
 function checkSize(what: string, value: object, max: number): void {
-  const bytes = jsonBytes(value);
+  const bytes = getJsonByteLength(value);
   if (bytes > max) throw badCollection(`${what} take ${bytes} bytes, but the limit is ${max}`);
 }
 

@@ -3,8 +3,8 @@
  * page would not see that a dataset is paused until something else in the history changed.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { JobActivity, JobFollower } from './facts.js';
-import { type JobStateSource, type LocalJobState, TERMINAL } from './job-state.js';
+import type { JobActivity, JobActivityListener } from './item-info.js';
+import { type JobStateSource, type LocalJobState, TERMINAL_JOB_STATES } from './job-state.js';
 
 export class LocalJobActivity implements JobActivity {
   /**
@@ -12,7 +12,7 @@ export class LocalJobActivity implements JobActivity {
    */
   private readonly touched = new Map<string, number>();
   /** Job listeners by account. Held weakly, because each references an account view that must remain collectable. */
-  private readonly followers = new Map<string, WeakRef<JobFollower>[]>();
+  private readonly followers = new Map<string, WeakRef<JobActivityListener>[]>();
   private readonly collected = new FinalizationRegistry<string>((account) => {
     const left = this.followers.get(account)?.filter((follower) => follower.deref() !== undefined) ?? [];
     if (left.length > 0) this.followers.set(account, left);
@@ -25,7 +25,7 @@ export class LocalJobActivity implements JobActivity {
     readonly node?: string,
   ) {
     deps.jobs.onChange(({ account, job, state }) => {
-      if (TERMINAL.has(state)) this.touched.delete(job);
+      if (TERMINAL_JOB_STATES.has(state)) this.touched.delete(job);
       else this.touched.set(job, this.deps.clock.now());
       this.notify(account, job);
     });
@@ -43,7 +43,7 @@ export class LocalJobActivity implements JobActivity {
     return at > 0 && at > (this.deps.times?.ceiling ?? at) ? 0 : at;
   }
 
-  follow(account: string, follower: JobFollower): void {
+  follow(account: string, follower: JobActivityListener): void {
     this.followers.set(account, [...(this.followers.get(account) ?? []), new WeakRef(follower)]);
     this.collected.register(follower, account);
   }

@@ -1,10 +1,10 @@
 /**
  * Chooses the file paths in a downloaded archive. User-supplied names are sanitised so that none escapes its folder.
  */
-import { mainFile } from '../../../protocol/account/entries.js';
+import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { NESTING_MAX, placesIn } from '../collections/places.js';
-import type { DatasetFacts, ItemFacts } from './facts.js';
+import { COLLECTION_NESTING_MAX, listCollectionSlots } from '../collections/traversal.js';
+import type { DatasetInfo, HistoryItemInfo } from './item-info.js';
 
 /** Maximum length of a file name, in characters. */
 const NAME_CHARS_MAX = 150;
@@ -15,14 +15,14 @@ export interface ArchivedDataset {
 }
 
 /** Makes a name safe as a path segment: replaces slashes, control characters and characters that Windows forbids. */
-export function fileName(name: string): string {
+export function sanitizePathSegment(name: string): string {
   const plain = Array.from(name, (one) => (one < ' ' || '/\\:*?"<>|\u007f'.includes(one) ? '_' : one));
   const short = plain.slice(0, NAME_CHARS_MAX).join('').trim();
   return /^\.*$/.test(short) ? `_${short}` : short;
 }
 
 /** Allocates unique file paths by adding a number to duplicates. */
-export class FreePaths {
+export class UniquePathAllocator {
   private readonly taken = new Set<string>();
 
   free(folder: string, name: string, extension: string): string {
@@ -38,52 +38,52 @@ export class FreePaths {
 }
 
 /** Returns an archive path, such as `name/element/forward.fastq`, for each dataset with content in a collection. */
-export function collectionPaths(
+export function getCollectionArchivePaths(
   view: AccountView,
-  item: Extract<ItemFacts, { kind: 'collection' }>,
-  facts: (id: string) => DatasetFacts,
-  paths = new FreePaths(),
+  item: Extract<HistoryItemInfo, { kind: 'collection' }>,
+  facts: (id: string) => DatasetInfo,
+  paths = new UniquePathAllocator(),
   prefix = '',
 ): ArchivedDataset[] {
   const found: ArchivedDataset[] = [];
   const visit = (record: typeof item.record, folder: string, depth: number) => {
-    for (const { identifier, dataset, collection } of placesIn(view, record)) {
-      const name = fileName(identifier);
-      if (collection && depth < NESTING_MAX) visit(collection, `${folder}${name}/`, depth + 1);
-      if (dataset && hasBytes(facts(dataset.id))) {
+    for (const { identifier, dataset, collection } of listCollectionSlots(view, record)) {
+      const name = sanitizePathSegment(identifier);
+      if (collection && depth < COLLECTION_NESTING_MAX) visit(collection, `${folder}${name}/`, depth + 1);
+      if (dataset && hasReadableContent(facts(dataset.id))) {
         found.push({ id: dataset.id, path: paths.free(folder, name, getFileSuffix(facts(dataset.id), identifier)) });
       }
     }
   };
-  visit(item.record, `${prefix}${fileName(item.record.name)}/`, 0);
+  visit(item.record, `${prefix}${sanitizePathSegment(item.record.name)}/`, 0);
   return found;
 }
 
 /** Lazily yields the archive paths of each history item: datasets by hid and name, collections as folders. */
-export function* historyPaths(
+export function* iterateHistoryArchivePaths(
   view: AccountView,
-  items: Iterable<ItemFacts>,
-  facts: (id: string) => DatasetFacts,
+  items: Iterable<HistoryItemInfo>,
+  facts: (id: string) => DatasetInfo,
   folder: string,
 ): Iterable<ArchivedDataset[]> {
-  const paths = new FreePaths();
-  const prefix = `${fileName(folder)}/`;
+  const paths = new UniquePathAllocator();
+  const prefix = `${sanitizePathSegment(folder)}/`;
   for (const item of items) {
-    const name = `${item.hid} ${fileName(item.record.name)}`;
-    if (item.kind === 'collection') yield collectionPaths(view, item, facts, paths, `${prefix}${item.hid} `);
+    const name = `${item.hid} ${sanitizePathSegment(item.record.name)}`;
+    if (item.kind === 'collection') yield getCollectionArchivePaths(view, item, facts, paths, `${prefix}${item.hid} `);
     else
-      yield hasBytes(item)
+      yield hasReadableContent(item)
         ? [{ id: item.id, path: paths.free(prefix, name, getFileSuffix(item, item.record.name)) }]
         : [];
   }
 }
 
 /** Whether the dataset has content that this node can read. Linked files on another node do not count. */
-export function hasBytes({ purged, content, state, staysAt }: DatasetFacts): boolean {
+export function hasReadableContent({ purged, content, state, staysAt }: DatasetInfo): boolean {
   if (purged || staysAt !== undefined) return false;
-  return (state === 'ok' || state === 'empty') && mainFile(content) !== undefined;
+  return (state === 'ok' || state === 'empty') && getPrimaryFile(content) !== undefined;
 }
 
-function getFileSuffix({ extension }: DatasetFacts, name: string): string {
-  return name.toLowerCase().endsWith(`.${extension.toLowerCase()}`) ? '' : `.${fileName(extension)}`;
+function getFileSuffix({ extension }: DatasetInfo, name: string): string {
+  return name.toLowerCase().endsWith(`.${extension.toLowerCase()}`) ? '' : `.${sanitizePathSegment(extension)}`;
 }

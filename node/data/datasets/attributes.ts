@@ -4,9 +4,9 @@
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import type { DatasetFacts } from './facts.js';
+import type { DatasetInfo } from './item-info.js';
 
-export interface Attribute {
+export interface EditableAttribute {
   name: string;
   label: string;
   /** Whether the value is a 1-based column number or a line count. */
@@ -17,20 +17,23 @@ export interface Attribute {
   usual?: number;
 }
 
-const INTERVAL: readonly Attribute[] = [
+const INTERVAL: readonly EditableAttribute[] = [
   { name: 'chromCol', label: 'Chrom column', kind: 'column', optional: false, usual: 1 },
   { name: 'startCol', label: 'Start column', kind: 'column', optional: false, usual: 2 },
   { name: 'endCol', label: 'End column', kind: 'column', optional: false, usual: 3 },
   { name: 'strandCol', label: 'Strand column', kind: 'column', optional: true },
   { name: 'nameCol', label: 'Name/Identifier column', kind: 'column', optional: true },
 ];
-const TABLE: readonly Attribute[] = [
+const TABLE: readonly EditableAttribute[] = [
   { name: 'comment_lines', label: 'Number of comment lines', kind: 'count', optional: true },
 ];
 /** Highest accepted column number when the dataset's column count is unknown. */
 const COLUMNS_MAX = 10_000;
 
-export function attributesOf(extension: string, datatypes: Pick<Datatypes, 'get'>): readonly Attribute[] {
+export function getEditableAttributes(
+  extension: string,
+  datatypes: Pick<Datatypes, 'get'>,
+): readonly EditableAttribute[] {
   const kinds = [extension, ...(datatypes.get(extension)?.parents ?? [])];
   return [
     ...(kinds.includes('interval') ? INTERVAL : []),
@@ -38,7 +41,7 @@ export function attributesOf(extension: string, datatypes: Pick<Datatypes, 'get'
   ];
 }
 
-export function columnsOf({ metadata }: Pick<DatasetFacts, 'metadata'>): number | undefined {
+export function getDatasetColumnCount({ metadata }: Pick<DatasetInfo, 'metadata'>): number | undefined {
   return typeof metadata.columns === 'number' ? metadata.columns : undefined;
 }
 
@@ -50,16 +53,16 @@ export type AttributeChange =
  * Validates the requested attribute values and returns the changed ones as an entry's `metadata`, in which an empty
  * string means unset. Names that are not attributes of the datatype are ignored.
  */
-export function attributeChange(
-  facts: Pick<DatasetFacts, 'metadata'>,
-  attributes: readonly Attribute[],
+export function computeAttributeChange(
+  facts: Pick<DatasetInfo, 'metadata'>,
+  attributes: readonly EditableAttribute[],
   requested: Readonly<Record<string, unknown>>,
 ): AttributeChange {
   const change: JsonObject = {};
   for (const attribute of attributes) {
     const { name, optional } = attribute;
     if (!Object.hasOwn(requested, name)) continue;
-    const read = readAttribute(attribute, requested[name], columnsOf(facts) ?? COLUMNS_MAX);
+    const read = readAttribute(attribute, requested[name], getDatasetColumnCount(facts) ?? COLUMNS_MAX);
     if (read.reason !== undefined) return { problem: { name, reason: read.reason } };
     if (read.value === null && !optional) return { problem: { name, reason: 'must be set' } };
     if (read.value !== (facts.metadata[name] ?? null)) change[name] = read.value ?? '';
@@ -68,7 +71,7 @@ export function attributeChange(
 }
 
 function readAttribute(
-  { kind }: Attribute,
+  { kind }: EditableAttribute,
   given: unknown,
   columns: number,
 ): { value: number | null; reason?: undefined } | { reason: string } {

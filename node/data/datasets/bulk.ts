@@ -1,11 +1,11 @@
 /** Bulk operations on history items: builds the log entries for each item, or the reason why it fails. No I/O. */
 
-import type { Inspected } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { RecomputedMetadata } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
-import type { Step } from '../bulk/plan.js';
-import { datasetsIn } from '../collections/places.js';
-import { seenFields } from './looks.js';
+import type { BulkStep } from '../bulk/plan.js';
+import { iterateCollectionDatasets } from '../collections/traversal.js';
+import { buildInspectionFields } from './inspection.js';
 
 export type BulkOperation =
   | { operation: 'hide' | 'unhide' | 'delete' | 'undelete' | 'purge' }
@@ -23,28 +23,28 @@ export interface ItemRef {
   id: string;
 }
 
-export function deletion(record: DatasetRecord, purge: boolean): Draft[] {
-  const drafts: Draft[] = [];
+export function buildDatasetDeletionDrafts(record: DatasetRecord, purge: boolean): DraftEntry[] {
+  const drafts: DraftEntry[] = [];
   if (!record.deleted) drafts.push({ type: 'dataset.updated', payload: { id: record.id, deleted: true } });
   if (purge && !record.purged) drafts.push({ type: 'dataset.purged', payload: { id: record.id } });
   return drafts;
 }
 
 /** Generates the steps of a bulk operation on history items. Items that fail are appended to `errors`. */
-export function* bulkSteps(
+export function* generateBulkSteps(
   view: AccountView,
   { history, items, action }: { history: string; items: readonly ItemRef[]; action: BulkOperation },
-  inspected: ReadonlyMap<string, Inspected | string>,
+  inspected: ReadonlyMap<string, RecomputedMetadata | string>,
   errors: BulkResult['errors'],
-): Iterable<Step | undefined> {
+): Iterable<BulkStep | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
   const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
   const isDeep = ['purge', 'change_datatype', 'change_dbkey'].includes(action.operation);
   for (const item of items) {
     const collection = isDeep && item.kind === 'collection' ? view.get('collection', item.id) : undefined;
     // Load the collection's elements one at a time, yielding in between, so that they are cached for the call below.
-    if (collection) for (const _ of datasetsIn(view, collection)) yield;
-    const outcome = bulkDrafts(view, history, item, action, inspected);
+    if (collection) for (const _ of iterateCollectionDatasets(view, collection)) yield;
+    const outcome = buildBulkItemDrafts(view, history, item, action, inspected);
     if (typeof outcome === 'string') errors.push({ item, message: outcome });
     if (typeof outcome === 'string' || outcome.length === 0) yield;
     else for (const draft of outcome) yield { ...draft, retag };
@@ -52,17 +52,17 @@ export function* bulkSteps(
 }
 
 /** Returns the log entries that apply the operation to one item, or an error message. */
-export function bulkDrafts(
+export function buildBulkItemDrafts(
   view: AccountView,
   history: string,
   item: ItemRef,
   action: BulkOperation,
   /** Result of inspecting each dataset's content, or a message explaining why its datatype cannot be changed. */
-  inspected: ReadonlyMap<string, Inspected | string>,
-): Draft[] | string {
+  inspected: ReadonlyMap<string, RecomputedMetadata | string>,
+): DraftEntry[] | string {
   const record = view.get(item.kind, item.id);
   if (record === undefined || record.history !== history) return 'The item is not in this history.';
-  const change = (fields: JsonObject): Draft[] => [
+  const change = (fields: JsonObject): DraftEntry[] => [
     { type: item.kind === 'dataset' ? 'dataset.updated' : 'collection.updated', payload: { id: item.id, ...fields } },
   ];
   const purged = 'purged' in record && record.purged;
@@ -76,17 +76,19 @@ export function bulkDrafts(
     case 'undelete':
       return purged ? 'The dataset was purged and cannot be undeleted.' : change({ deleted: false });
     case 'purge':
-      if (item.kind === 'dataset') return deletion(record as DatasetRecord, true);
+      if (item.kind === 'dataset') return buildDatasetDeletionDrafts(record as DatasetRecord, true);
       return [
         ...change({ deleted: true }),
-        ...('elements' in record ? [...datasetsIn(view, record)] : []).flatMap((dataset) => deletion(dataset, true)),
+        ...('elements' in record ? [...iterateCollectionDatasets(view, record)] : []).flatMap((dataset) =>
+          buildDatasetDeletionDrafts(dataset, true),
+        ),
       ];
     case 'change_datatype':
       if ('elements' in record)
         return changeAllElements(view, record, (dataset) => changeDatatype(dataset, action, inspected));
       return changeDatatype(record, action, inspected);
     case 'change_dbkey': {
-      const asBuild = ({ id, purged }: DatasetRecord): Draft[] | string =>
+      const asBuild = ({ id, purged }: DatasetRecord): DraftEntry[] | string =>
         purged ? 'The dataset was purged.' : [{ type: 'dataset.updated', payload: { id, genomeBuild: action.dbkey } }];
       return 'elements' in record ? changeAllElements(view, record, asBuild) : asBuild(record);
     }
@@ -100,8 +102,8 @@ export function bulkDrafts(
 function changeDatatype(
   record: DatasetRecord,
   { datatype }: { datatype: string },
-  inspections: ReadonlyMap<string, Inspected | string>,
-): Draft[] | string {
+  inspections: ReadonlyMap<string, RecomputedMetadata | string>,
+): DraftEntry[] | string {
   const inspected = inspections.get(record.id);
   if (typeof inspected === 'string') return inspected;
   if (record.purged) return 'The dataset was purged.';
@@ -109,17 +111,19 @@ function changeDatatype(
     return 'The datatype could not be detected: the content is not on this node yet, or the request ran out of time. Try again with only this dataset.';
   }
   const extension = inspected?.extension ?? datatype;
-  return [{ type: 'dataset.updated', payload: { ...seenFields(record, inspected), extension, id: record.id } }];
+  return [
+    { type: 'dataset.updated', payload: { ...buildInspectionFields(record, inspected), extension, id: record.id } },
+  ];
 }
 
 /** Applies a change to all datasets of a collection or to none, because tools cannot use mixed datatypes. */
 function changeAllElements(
   view: AccountView,
   record: CollectionRecord,
-  change: (dataset: DatasetRecord) => Draft[] | string,
-): Draft[] | string {
-  const drafts: Draft[] = [];
-  for (const dataset of new Set(datasetsIn(view, record))) {
+  change: (dataset: DatasetRecord) => DraftEntry[] | string,
+): DraftEntry[] | string {
+  const drafts: DraftEntry[] = [];
+  for (const dataset of new Set(iterateCollectionDatasets(view, record))) {
     const one = change(dataset);
     if (typeof one === 'string') return `Element "${dataset.name}": ${one}`;
     drafts.push(...one);

@@ -4,18 +4,18 @@
  * the dataset changes.
  */
 import { createHash } from 'node:crypto';
-import { type FileHash, HASH_NAMES, mainFile } from '../../../protocol/account/entries.js';
+import { type FileHash, getPrimaryFile, HASH_NAMES } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from './errors.js';
-import type { DatasetFacts } from './facts.js';
+import type { DatasetInfo } from './item-info.js';
 
 export type HashFunction = FileHash['algorithm'];
 
@@ -65,14 +65,14 @@ const WAITING_MAX = 1000;
 /** Maximum number of finished tasks retained for clients that are still polling. */
 const FINISHED_MAX = 1000;
 
-export class Checksums implements Part {
+export class Checksums implements LifecycleService {
   private readonly running = new Map<string, RunningTask>();
   private readonly finished = new Map<string, ChecksumTask>();
-  private readonly background: Background;
-  private readonly semaphore = new Limit(1);
+  private readonly background: BackgroundTasks;
+  private readonly semaphore = new Semaphore(1);
 
   constructor(private readonly deps: ChecksumsDeps) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async stop(): Promise<void> {
@@ -83,10 +83,10 @@ export class Checksums implements Part {
    * Starts a checksum task, or joins an identical one, and waits up to `ms` for it. `view` is the owner's account.
    * @throws `datasets/too-many-checksums`, and errors of `Datasets.open` that occur during the wait
    */
-  async ask(view: AccountView, facts: DatasetFacts, request: ChecksumRequest, ms: number): Promise<ChecksumTask> {
+  async ask(view: AccountView, facts: DatasetInfo, request: ChecksumRequest, ms: number): Promise<ChecksumTask> {
     const { algorithm, path } = request;
-    const id = derivedId(view.account, 'checksum', facts.id, algorithm, path ?? '');
-    const known = checksumsOf(facts).find((one) => one.algorithm === algorithm && one.path === path);
+    const id = deriveEntityId(view.account, 'checksum', facts.id, algorithm, path ?? '');
+    const known = getKnownChecksums(facts).find((one) => one.algorithm === algorithm && one.path === path);
     if (known) return this.end({ id, dataset: facts.id, state: 'SUCCESS', result: known.value });
     const running = this.running.get(id) ?? this.begin(id, view, facts, request);
     await waitAtMost(this.deps.clock, ms, running.done);
@@ -97,7 +97,7 @@ export class Checksums implements Part {
     return this.running.get(id)?.task ?? this.finished.get(id);
   }
 
-  private begin(id: string, view: AccountView, { id: dataset }: DatasetFacts, request: ChecksumRequest): RunningTask {
+  private begin(id: string, view: AccountView, { id: dataset }: DatasetInfo, request: ChecksumRequest): RunningTask {
     if (this.running.size >= WAITING_MAX) throw datasetErrors('too-many-checksums', { max: WAITING_MAX });
     const task: ChecksumTask = { id, dataset, state: 'STARTED', result: '' };
     const done = this.semaphore.run(async () => {
@@ -157,11 +157,11 @@ export class Checksums implements Part {
 }
 
 /** Returns a dataset's known checksums: those verified at upload, and those computed since. */
-export function checksumsOf({ content, record }: Pick<DatasetFacts, 'content' | 'record'>): Checksum[] {
+export function getKnownChecksums({ content, record }: Pick<DatasetInfo, 'content' | 'record'>): Checksum[] {
   const uploaded: Checksum[] = (content?.origin?.hashes ?? []).map(({ algorithm, value }) => ({ algorithm, value }));
   const { hashes } = record;
   if (hashes === undefined || content === undefined) return uploaded;
-  const main = mainFile(content);
+  const main = getPrimaryFile(content);
   const files: { blob: string; path?: string }[] = [
     ...(main ? [{ blob: main.id }] : []),
     ...content.files.filter(({ role }) => role !== 'primary').map(({ blob, path }) => ({ blob, path })),

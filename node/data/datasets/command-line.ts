@@ -13,7 +13,7 @@ const PATH_CHARS_MAX = 512;
 /** Maximum number of folders to hide. A real command names a few, but a crafted import could name thousands. */
 const FOLDERS_MAX = 8;
 
-export function withoutNodePaths(commandLine: string): string {
+export function redactNodePaths(commandLine: string): string {
   const folders = new Set<string>();
   let previousEnd = 0;
   for (const { 0: inside, index } of commandLine.matchAll(NODE_SUBPATH)) {

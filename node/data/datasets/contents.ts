@@ -1,8 +1,8 @@
 /** Filtering and ordering of history contents and of the list of all datasets. */
 import type { AccountView } from '../../../protocol/account/records.js';
-import { compileFilters, compileOrder, type Fields, page } from '../histories/query.js';
-import { DATASET_STATES, type ItemFacts } from './facts.js';
-import { type DatasetRow, type ItemRow, rowOf } from './item-row.js';
+import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from '../histories/query.js';
+import { DATASET_STATES, type HistoryItemInfo } from './item-info.js';
+import { type DatasetRow, type ItemRow, toItemRow } from './item-row.js';
 
 /**
  * Margin subtracted from `update_time-ge` and `-gt` filters. The client polls for changes since its last response, by
@@ -24,7 +24,7 @@ export interface ContentsQuery {
 }
 
 export interface ContentsPage {
-  items: ItemFacts[];
+  items: HistoryItemInfo[];
   /** Number of matching items, before limit and offset are applied. */
   total: number;
   /** Total size of all matching items, in bytes. */
@@ -51,12 +51,12 @@ export interface RowQuery {
   limit: number | undefined;
 }
 
-export function typeOf(item: Pick<ItemFacts, 'kind'>): 'dataset' | 'dataset_collection' {
+export function getHistoryContentType(item: Pick<HistoryItemInfo, 'kind'>): 'dataset' | 'dataset_collection' {
   return item.kind === 'dataset' ? 'dataset' : 'dataset_collection';
 }
 
-export function typeId(item: Pick<ItemFacts, 'kind' | 'id'>): string {
-  return `${typeOf(item)}-${item.id}`;
+export function formatItemTypeId(item: Pick<HistoryItemInfo, 'kind' | 'id'>): string {
+  return `${getHistoryContentType(item)}-${item.id}`;
 }
 
 const ofDataset =
@@ -64,15 +64,20 @@ const ofDataset =
   (row: ItemRow) =>
     row.kind === 'dataset' ? of(row) : otherwise;
 
-const FIELDS: Fields<ItemRow> = {
+const FIELDS: QueryFields<ItemRow> = {
   id: { kind: 'text', of: (row) => row.id },
   dataset_id: { kind: 'text', of: (row) => row.id },
   history_id: { kind: 'text', of: (row) => row.history, order: 'asc' },
   hid: { kind: 'number', of: (row) => row.hid, order: 'dsc' },
   name: { kind: 'text', of: (row) => row.name, order: 'asc' },
-  history_content_type: { kind: 'text', of: typeOf, values: ['dataset', 'dataset_collection'], order: 'asc' },
-  type: { kind: 'text', of: typeOf },
-  type_id: { kind: 'text', of: typeId },
+  history_content_type: {
+    kind: 'text',
+    of: getHistoryContentType,
+    values: ['dataset', 'dataset_collection'],
+    order: 'asc',
+  },
+  type: { kind: 'text', of: getHistoryContentType },
+  type_id: { kind: 'text', of: formatItemTypeId },
   collection_type: { kind: 'text', of: (row) => (row.kind === 'collection' ? row.collectionType : '') },
   state: {
     kind: 'text',
@@ -114,7 +119,7 @@ export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
   const others = filters.filter(({ name }) => !RANGE_FILTER.test(name));
   const ids = query.ids ? new Set(query.ids) : undefined;
   const matchesLegacy = (row: ItemRow) =>
-    (types === undefined || types.includes(typeOf(row))) &&
+    (types === undefined || types.includes(getHistoryContentType(row))) &&
     (deleted === undefined || row.deleted === deleted) &&
     (visible === undefined || row.visible === visible);
   const usesOnlyFlags = ids === undefined && others.every(({ name }) => FLAG_FILTER.test(name));
@@ -135,34 +140,35 @@ export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
 }
 
 /** Sorts the matching rows and returns the requested page, with totals. */
-export function pageOfRows(matching: ItemRow[], { order, offset, limit }: RowQuery): RowPage {
+export function paginateRows(matching: ItemRow[], { order, offset, limit }: RowQuery): RowPage {
   const size = matching.reduce((sum, row) => sum + row.size, 0);
-  return { rows: page(matching.sort(order), offset, limit), total: matching.length, size };
+  return { rows: applyOffsetAndLimit(matching.sort(order), offset, limit), total: matching.length, size };
 }
 
-export function selectItems(items: readonly ItemFacts[], query: ContentsQuery, view?: AccountView): ContentsPage {
-  const hid = view && relatedHid(query);
-  const fields = hid === undefined ? FIELDS : withRelated(hid, new Set([...relatedTo(items, hid)].flat()));
+export function selectItems(items: readonly HistoryItemInfo[], query: ContentsQuery, view?: AccountView): ContentsPage {
+  const hid = view && getRelatedHidFilter(query);
+  const fields =
+    hid === undefined ? FIELDS : createFieldsWithRelated(hid, new Set([...iterateRelatedItemIds(items, hid)].flat()));
   const wanted = compileQuery(query, fields);
-  const byRow = new Map(items.map((item) => [rowOf(item), item]));
-  const { rows, total, size } = pageOfRows([...byRow.keys()].filter(wanted.fits), wanted);
-  return { items: rows.map((row) => byRow.get(row) as ItemFacts), total, size };
+  const byRow = new Map(items.map((item) => [toItemRow(item), item]));
+  const { rows, total, size } = paginateRows([...byRow.keys()].filter(wanted.fits), wanted);
+  return { items: rows.map((row) => byRow.get(row) as HistoryItemInfo), total, size };
 }
 
 /** Returns the value of the `related-eq=HID` filter, which selects an item's inputs and the items derived from it. */
-export function relatedHid({ q = [], qv = [] }: ContentsQuery): string | undefined {
+export function getRelatedHidFilter({ q = [], qv = [] }: ContentsQuery): string | undefined {
   const wanted = q.findIndex((name) => RELATED.test(name));
   return wanted < 0 ? undefined : (qv[wanted] ?? '');
 }
 
-export function withRelated(hid: string, related: ReadonlySet<string>): Fields<ItemRow> {
+export function createFieldsWithRelated(hid: string, related: ReadonlySet<string>): QueryFields<ItemRow> {
   return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
 }
 
 /**
  * Yields the ids related to the item `hid` (its inputs and outputs), one array per item so that the caller can pause.
  */
-export function* relatedTo(items: readonly ItemFacts[], hid: string): Iterable<string[]> {
+export function* iterateRelatedItemIds(items: readonly HistoryItemInfo[], hid: string): Iterable<string[]> {
   const number = Number(hid);
   const roots = new Set(items.filter((item) => item.hid === number).map((item) => item.id));
   for (const item of items) {

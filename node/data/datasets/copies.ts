@@ -1,48 +1,56 @@
 /** Builds the log entry that copies a dataset, for single copies and for copies of whole histories. No I/O. */
 
-import { type Content, draftOf } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry, type DatasetContent } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { contentOf, metadataOf } from '../../../protocol/account/records.js';
-import { uuidOf } from '../../formats/uuid.js';
-import { restrictionOf } from '../sharing/restrictions.js';
-import { checksumsOf } from './checksums.js';
+import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
+import { getRequiredRoles } from '../sharing/restrictions.js';
+import { getKnownChecksums } from './checksums.js';
 
 /**
  * Builds the `dataset.created` entry for a copy. Returns undefined for an unfinished dataset of another account,
  * because its job's outcome will be written to that account's log.
  */
-export function copyDraft(
+export function buildDatasetCopyDraft(
   source: AccountView,
   dataset: DatasetRecord,
   to: { id: string; history: string; hid: number; at: number; sharesJob: boolean },
-): Draft | undefined {
-  const content = contentOf(source, dataset);
+): DraftEntry | undefined {
+  const content = getDatasetContent(source, dataset);
   const decided = content
-    ? { content: { ...content, ...originOf(content, dataset), metadata: metadataOf(content, dataset) } }
+    ? { content: { ...content, ...originOf(content, dataset), metadata: getMergedMetadata(content, dataset) } }
     : to.sharesJob && dataset.job !== undefined && dataset.output !== undefined
       ? { job: dataset.job, output: dataset.output }
       : undefined;
   if (decided === undefined) return undefined;
   const { genomeBuild, info, annotation, tags, visible, deleted } = dataset;
-  const roles = restrictionOf(source, dataset);
+  const roles = getRequiredRoles(source, dataset);
   const access = roles.length > 0 ? [...roles] : dataset.access;
-  return draftOf('dataset.created', {
+  return createDraftEntry('dataset.created', {
     id: to.id,
     history: to.history,
     hid: to.hid,
-    uuid: uuidOf(to.id),
+    uuid: deriveDatasetUuid(to.id),
     createdAt: to.at,
     copiedFrom: dataset.id,
     name: dataset.name,
     extension: dataset.extension,
     ...decided,
-    ...{ genomeBuild, info, annotation, tags, visible, deleted, access },
+    genomeBuild,
+    info,
+    annotation,
+    tags,
+    visible,
+    deleted,
+    access,
   });
 }
 
 /** Returns the content's origin, including checksums computed later; they are valid for a copy too. */
-function originOf(content: Content, record: DatasetRecord): Pick<Content, 'origin'> {
-  const hashes = checksumsOf({ content, record }).flatMap(({ path, ...hash }) => (path === undefined ? [hash] : []));
+function originOf(content: DatasetContent, record: DatasetRecord): Pick<DatasetContent, 'origin'> {
+  const hashes = getKnownChecksums({ content, record }).flatMap(({ path, ...hash }) =>
+    path === undefined ? [hash] : [],
+  );
   return hashes.length > 0 ? { origin: { ...content.origin, hashes } } : {};
 }

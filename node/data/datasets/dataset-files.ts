@@ -2,15 +2,15 @@
  * Reads dataset content: blobs, which are fetched from another holder if this node lacks them, and linked files, which
  * only exist on their own node.
  */
-import type { MainFile } from '../../../protocol/account/entries.js';
-import type { BlobStore, OnComing } from '../../../protocol/blobs/blob.js';
-import { type Reading, ReadThrough } from '../../../protocol/blobs/read-through.js';
+import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
+import type { BlobStore, IncomingBlobCallback } from '../../../protocol/blobs/blob.js';
+import { type BlobReadRequest, ReadThroughBlobReader } from '../../../protocol/blobs/read-through.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { sourceErrors } from '../../remote/errors.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 import type { LinkedFiles } from '../file-sources/linked-files.js';
 import { datasetErrors } from './errors.js';
-import type { SeenFile } from './looks.js';
+import type { LocalContentFile } from './inspection.js';
 
 export interface DatasetFilesDeps {
   clock: Clock;
@@ -19,13 +19,19 @@ export interface DatasetFilesDeps {
    * Fetches an account's blob from another holder, and resolves once it is stored locally. Absent on a standalone node.
    */
   bringBlob?:
-    | ((account: string, blob: string, signal: AbortSignal, onComing?: OnComing, size?: number) => Promise<void>)
+    | ((
+        account: string,
+        blob: string,
+        signal: AbortSignal,
+        onComing?: IncomingBlobCallback,
+        size?: number,
+      ) => Promise<void>)
     | undefined;
   /** Reader for linked files. Absent if linked files are not in use. */
   links?: LinkedFiles | undefined;
 }
 
-export interface Awaited {
+export interface ContentFetchOptions {
   account: string;
   /** Name of the dataset, for error messages. */
   name: string;
@@ -36,16 +42,16 @@ export interface Awaited {
 type Range = { start: number; end: number };
 
 export class DatasetFiles {
-  private readonly through: ReadThrough;
+  private readonly through: ReadThroughBlobReader;
 
   constructor(private readonly deps: DatasetFilesDeps) {
-    this.through = new ReadThrough(deps);
+    this.through = new ReadThroughBlobReader(deps);
   }
 
   /**
    * Returns the file's local path without fetching. Undefined if it is not on this node, or a linked file has changed.
    */
-  async here(file: MainFile | undefined, name: string): Promise<SeenFile | undefined> {
+  async here(file: DatasetPrimaryFile | undefined, name: string): Promise<LocalContentFile | undefined> {
     if (file === undefined) return undefined;
     const { id, linked } = file;
     if (linked === undefined) return (await this.isIntact(id)) ? { id, path: this.deps.blobs.path(id) } : undefined;
@@ -57,7 +63,10 @@ export class DatasetFiles {
    * Returns the file's local path, first fetching it from another holder if necessary.
    * @throws `datasets/elsewhere`, `file-sources/linked-elsewhere`, `file-sources/linked-changed`
    */
-  async bring({ id, linked }: MainFile, { account, name, ms, signal }: Awaited): Promise<SeenFile> {
+  async bring(
+    { id, linked }: DatasetPrimaryFile,
+    { account, name, ms, signal }: ContentFetchOptions,
+  ): Promise<LocalContentFile> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
     if (!blobs.has(id) || !(await this.isIntact(id))) {
@@ -76,7 +85,10 @@ export class DatasetFiles {
    * Returns a function that streams the file, as soon as a holder starts sending it. `ms` is the timeout per chunk.
    * @throws The same errors as `bring`
    */
-  async open(file: MainFile, options: Awaited): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
+  async open(
+    file: DatasetPrimaryFile,
+    options: ContentFetchOptions,
+  ): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
     const { bringBlob } = this.deps;
     const { id, size, linked } = file;
     const { account, name, ms: waitMs, signal } = options;
@@ -86,7 +98,7 @@ export class DatasetFiles {
       return (range) => this.read(file, name, range);
     }
     const { through } = this;
-    const reading: Reading = {
+    const reading: BlobReadRequest = {
       id,
       waitMs,
       signal,
@@ -104,7 +116,7 @@ export class DatasetFiles {
   }
 
   /** Streams bytes `start` to `end` (exclusive) of a file that is already on this node; see `bring`. */
-  read({ id, size, linked }: MainFile, name: string, range?: Range): AsyncIterable<Uint8Array> {
+  read({ id, size, linked }: DatasetPrimaryFile, name: string, range?: Range): AsyncIterable<Uint8Array> {
     if (size === 0) return emptyStream();
     return linked ? this.linksFor(linked, name).read(linked, name, range) : this.deps.blobs.read(id, range);
   }
@@ -115,7 +127,7 @@ export class DatasetFiles {
 
   private linksFor({ nodeName }: { nodeName: string }, name: string): LinkedFiles {
     const { links } = this.deps;
-    if (links === undefined) throw sourceErrors('linked-elsewhere', { name, node: nodeName });
+    if (links === undefined) throw fileSourceErrors('linked-elsewhere', { name, node: nodeName });
     return links;
   }
 }

@@ -4,35 +4,57 @@
  * another holder if this node lacks it.
  */
 
-import { type ContentFile, type EntryPayload, type Inspected, mainFile } from '../../../protocol/account/entries.js';
+import {
+  type ContentFile,
+  type EntryPayload,
+  getPrimaryFile,
+  type RecomputedMetadata,
+} from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { type AccountView, contentOf, type DatasetRecord } from '../../../protocol/account/records.js';
+import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import { type ChangeWriter, writerOf } from '../bulk/changes.js';
-import { datasetsIn } from '../collections/places.js';
+import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
-import { asHolderOf } from '../libraries/library-view.js';
-import { JobLinks } from '../provenance/job-links.js';
-import type { MayRead } from '../provenance/lineage.js';
-import { withDefaultAccess } from '../sharing/restrictions.js';
-import { type BulkOperation, type BulkResult, bulkSteps, deletion, type ItemRef } from './bulk.js';
-import { withFileDrafts } from './content-files.js';
+import { getViewAsDatasetOwner } from '../libraries/library-view.js';
+import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { applyDefaultAccess } from '../sharing/restrictions.js';
+import {
+  type BulkOperation,
+  type BulkResult,
+  buildDatasetDeletionDrafts,
+  generateBulkSteps,
+  type ItemRef,
+} from './bulk.js';
+import { splitLongFileLists } from './content-files.js';
 import type { ContentsPage, ContentsQuery } from './contents.js';
-import { copyDraft } from './copies.js';
+import { buildDatasetCopyDraft } from './copies.js';
 import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
 import type { DeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
-import { type DatasetFacts, datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
 import { fetchAhead } from './fetch-ahead.js';
+import {
+  buildInspectionFields,
+  findCompressionMismatch,
+  inspectDatasetFile,
+  type LocalContentFile,
+} from './inspection.js';
+import {
+  type DatasetInfo,
+  getDatasetInfo,
+  getHistoryItems,
+  type HistoryItemInfo,
+  type JobActivity,
+} from './item-info.js';
 import { listItems } from './listing.js';
-import { allItems, type LongPage, longPage } from './long-lists.js';
-import { look, type SeenFile, seenFields, wronglyPacked } from './looks.js';
+import { type LazyItemPage, listItemsLazily, loadAllHistoryItems } from './long-lists.js';
 
 export interface DatasetsDeps extends DatasetFilesDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -48,7 +70,7 @@ export type DatasetChange = Omit<EntryPayload<'dataset.updated'>, 'id' | 'inspec
 
 /** A dataset whose content has been opened for streaming. */
 export interface OpenDataset {
-  facts: DatasetFacts;
+  facts: DatasetInfo;
   /** The opened file. For a linked file, `blob` identifies the content but is not in the blob store. */
   file: ContentFile;
   size: number;
@@ -86,15 +108,15 @@ export class Datasets {
     return new Datasets({ ...this.deps, log, changes: undefined });
   }
 
-  facts(view: AccountView, record: DatasetRecord): DatasetFacts {
-    return datasetFacts(view, record, this.deps.activity);
+  facts(view: AccountView, record: DatasetRecord): DatasetInfo {
+    return getDatasetInfo(view, record, this.deps.activity);
   }
 
   /**
    * Returns a dataset with its computed state.
    * @throws `datasets/not-found`, `datasets/not-in-history`
    */
-  get(view: AccountView | undefined, id: string, history?: string): DatasetFacts {
+  get(view: AccountView | undefined, id: string, history?: string): DatasetInfo {
     const record = view?.get('dataset', id);
     if (view === undefined || record === undefined) throw datasetErrors('not-found', { id });
     if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });
@@ -110,13 +132,13 @@ export class Datasets {
     return view;
   }
 
-  find(view: AccountView, id: string): DatasetFacts | undefined {
+  find(view: AccountView, id: string): DatasetInfo | undefined {
     const record = view.get('dataset', id);
     return record === undefined ? undefined : this.facts(view, record);
   }
 
-  items(view: AccountView, history: string): ItemFacts[] {
-    return historyItems(view, history, this.deps.activity);
+  items(view: AccountView, history: string): HistoryItemInfo[] {
+    return getHistoryItems(view, history, this.deps.activity);
   }
 
   list(view: AccountView, history: string, query: ContentsQuery): ContentsPage {
@@ -124,14 +146,14 @@ export class Datasets {
   }
 
   /** Returns all items of a history, loading them in batches that yield to the event loop. */
-  allItems(view: AccountView, history: string): Promise<ItemFacts[]> {
-    return allItems(view, [history], this.deps.activity);
+  allItems(view: AccountView, history: string): Promise<HistoryItemInfo[]> {
+    return loadAllHistoryItems(view, [history], this.deps.activity);
   }
 
   /** Returns a lazily loaded page of items, of any length. Searches all histories if `history` is undefined. */
-  longPage(view: AccountView, history: string | undefined, query: ContentsQuery): Promise<LongPage> {
+  longPage(view: AccountView, history: string | undefined, query: ContentsQuery): Promise<LazyItemPage> {
     const histories = history === undefined ? Array.from(view.list('history'), ({ id }) => id) : [history];
-    return longPage(view, histories, query, this.deps.activity);
+    return listItemsLazily(view, histories, query, this.deps.activity);
   }
 
   /** Lists the matching datasets and collections across all of the account's histories. */
@@ -140,13 +162,13 @@ export class Datasets {
     return listItems(view, histories, query, this.deps.activity);
   }
 
-  async update(account: string, id: string, change: DatasetChange): Promise<DatasetFacts> {
+  async update(account: string, id: string, change: DatasetChange): Promise<DatasetInfo> {
     if (change.extension === undefined) return this.write(account, id, change, undefined);
     this.requireKnownDatatype(change.extension);
     const facts = this.get(await this.deps.log.view(account), id);
     const file = await this.fetchIfQuick(account, facts);
-    const inspected = file && (await look(this.deps, file, change.extension));
-    const wrong = await wronglyPacked(this.deps, facts.record.name, facts.content, file, change.extension);
+    const inspected = file && (await inspectDatasetFile(this.deps, file, change.extension));
+    const wrong = await findCompressionMismatch(this.deps, facts.record.name, facts.content, file, change.extension);
     if (wrong) throw wrong;
     return this.write(account, id, { ...change, extension: inspected?.extension ?? change.extension }, inspected);
   }
@@ -155,19 +177,19 @@ export class Datasets {
    * Detects the dataset's datatype from its content, and saves it.
    * @throws `datasets/not-ready`, `datasets/no-content`, `datasets/is-purged`, `datasets/elsewhere`
    */
-  async detectDatatype(account: string, id: string): Promise<DatasetFacts> {
+  async detectDatatype(account: string, id: string): Promise<DatasetInfo> {
     const { file } = await this.getWithLocalContent(account, id);
     const extension = await this.deps.datatypes.sniff(file.path);
-    return this.write(account, id, { extension }, await look(this.deps, file, extension));
+    return this.write(account, id, { extension }, await inspectDatasetFile(this.deps, file, extension));
   }
 
   /**
    * Detects the dataset's metadata from its content, discarding manual edits.
    * @throws The same errors as `detectDatatype`
    */
-  async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<DatasetFacts> {
+  async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<DatasetInfo> {
     const { file, facts } = await this.getWithLocalContent(account, id);
-    return this.write(account, id, {}, await look(this.deps, file, facts.extension, validates));
+    return this.write(account, id, {}, await inspectDatasetFile(this.deps, file, facts.extension, validates));
   }
 
   /**
@@ -182,15 +204,15 @@ export class Datasets {
     account: string,
     id: string,
     change: DatasetChange,
-    inspected: Inspected | undefined,
-  ): Promise<DatasetFacts> {
+    inspected: RecomputedMetadata | undefined,
+  ): Promise<DatasetInfo> {
     const { view } = await this.deps.log.append(account, (now) => {
       const record = requireMutableDataset(now, id);
       if (record.purged && (change.deleted === false || change.visible !== undefined)) {
         throw datasetErrors('is-purged', { name: record.name });
       }
       const fields: JsonObject = {};
-      for (const [field, value] of Object.entries({ ...seenFields(record, inspected), ...change })) {
+      for (const [field, value] of Object.entries({ ...buildInspectionFields(record, inspected), ...change })) {
         if (value !== undefined) fields[field] = value as JsonObject;
       }
       return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
@@ -199,8 +221,8 @@ export class Datasets {
   }
 
   /** Returns the dataset's primary file if it is on this node or can be fetched quickly. */
-  private async fetchIfQuick(account: string, facts: DatasetFacts): Promise<SeenFile | undefined> {
-    const main = mainFile(facts.content);
+  private async fetchIfQuick(account: string, facts: DatasetInfo): Promise<LocalContentFile | undefined> {
+    const main = getPrimaryFile(facts.content);
     const { name } = facts.record;
     if (main === undefined || facts.purged) return undefined;
     const local = await this.files.here(main, name);
@@ -209,12 +231,15 @@ export class Datasets {
   }
 
   /** Returns the dataset and the local path of its content, fetching the content if necessary. */
-  private async getWithLocalContent(account: string, id: string): Promise<{ facts: DatasetFacts; file: SeenFile }> {
+  private async getWithLocalContent(
+    account: string,
+    id: string,
+  ): Promise<{ facts: DatasetInfo; file: LocalContentFile }> {
     const facts = this.get(await this.deps.log.view(account), id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
     if (facts.content === undefined) throw withoutContent(facts);
-    const main = mainFile(facts.content);
+    const main = getPrimaryFile(facts.content);
     if (main === undefined) throw noContent(facts);
     return { facts, file: await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }) };
   }
@@ -224,9 +249,9 @@ export class Datasets {
     account: string,
     id: string,
     options: { purge: boolean; stopsJob?: boolean | undefined },
-  ): Promise<DatasetFacts> {
+  ): Promise<DatasetInfo> {
     const { view } = await this.deps.log.append(account, (now) =>
-      deletion(requireMutableDataset(now, id), options.purge),
+      buildDatasetDeletionDrafts(requireMutableDataset(now, id), options.purge),
     );
     if (options.stopsJob ?? true) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     return this.get(view, id);
@@ -236,7 +261,7 @@ export class Datasets {
   async deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<BulkResult> {
     if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const errors: BulkResult['errors'] = [];
-    await writerOf(this.deps).write(account, {
+    await getChangeWriter(this.deps).write(account, {
       name: 'deleting datasets',
       *steps(now) {
         for (const id of ids) {
@@ -246,7 +271,8 @@ export class Datasets {
           const message = record
             ? 'The history of this dataset is archived or purged, and cannot be changed.'
             : 'There is no such dataset.';
-          if (record && !history?.purged && !history?.archived) yield* deletion(record, options.purge);
+          if (record && !history?.purged && !history?.archived)
+            yield* buildDatasetDeletionDrafts(record, options.purge);
           else errors.push({ item: { kind: 'dataset', id }, message });
         }
       },
@@ -262,7 +288,7 @@ export class Datasets {
    * Restores a deleted dataset.
    * @throws `datasets/is-purged`
    */
-  undelete(account: string, id: string): Promise<DatasetFacts> {
+  undelete(account: string, id: string): Promise<DatasetInfo> {
     return this.update(account, id, { deleted: false });
   }
 
@@ -275,14 +301,14 @@ export class Datasets {
     source: AccountView,
     id: string,
     history: string,
-    mayRead?: MayRead,
-  ): Promise<DatasetFacts> {
-    const holder = asHolderOf(source, id);
+    mayRead?: ReadPermissionCheck,
+  ): Promise<DatasetInfo> {
+    const holder = getViewAsDatasetOwner(source, id);
     const original = requireDataset(source, id);
     if (original.purged) throw datasetErrors('purged', { name: original.name });
     const copy = this.deps.ids.next();
     const { view } = await this.deps.log.append(account, (now) => {
-      const draft = copyDraft(source, original, {
+      const draft = buildDatasetCopyDraft(source, original, {
         id: copy,
         history,
         hid: now.nextHid(history),
@@ -292,9 +318,9 @@ export class Datasets {
       if (draft === undefined) {
         throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
       }
-      const links = new JobLinks(holder, { account, history, mayRead });
-      const linked = withDefaultAccess(links.dataset(original, draft), now.get('history', history)?.newAccess);
-      return [...withFileDrafts([linked]), ...links.jobDrafts(now)];
+      const links = new CopyProvenanceLinker(holder, { account, history, mayRead });
+      const linked = applyDefaultAccess(links.dataset(original, draft), now.get('history', history)?.newAccess);
+      return [...splitLongFileLists([linked]), ...links.jobDrafts(now)];
     });
     return this.get(view, copy);
   }
@@ -305,17 +331,17 @@ export class Datasets {
    */
   async bulk(account: string, history: string, items: readonly ItemRef[], action: BulkOperation): Promise<BulkResult> {
     if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
-    const inspected = new Map<string, Inspected | string>();
+    const inspected = new Map<string, RecomputedMetadata | string>();
     if (action.operation === 'change_datatype') {
       this.requireKnownDatatype(action.datatype);
       await this.inspectAll(account, items, action.datatype, inspected);
     }
     const errors: BulkResult['errors'] = [];
-    await writerOf(this.deps).write(account, {
+    await getChangeWriter(this.deps).write(account, {
       name: 'changing many items',
       steps(now) {
         requireMutableHistory(now, history);
-        return bulkSteps(now, { history, items, action }, inspected, errors);
+        return generateBulkSteps(now, { history, items, action }, inspected, errors);
       },
     });
     if (action.operation === 'delete' || action.operation === 'purge') this.deps.unwanted.deleted(account, items);
@@ -337,7 +363,7 @@ export class Datasets {
     if (facts.purged) throw datasetErrors('purged', { name });
     if (facts.content === undefined) throw withoutContent(facts);
     const other = options.file === undefined ? undefined : storedFile(facts.content.files, options.file);
-    const main = other ? { id: other.blob, size: other.size } : mainFile(facts.content);
+    const main = other ? { id: other.blob, size: other.size } : getPrimaryFile(facts.content);
     if (options.file !== undefined && other === undefined) {
       throw datasetErrors('no-such-file', { name, file: options.file });
     }
@@ -393,22 +419,22 @@ export class Datasets {
     account: string,
     items: readonly ItemRef[],
     extension: string,
-    inspected: Map<string, Inspected | string>,
+    inspected: Map<string, RecomputedMetadata | string>,
   ): Promise<void> {
     const view = await this.deps.log.view(account);
     const until = this.deps.clock.monotonic() + BULK_INSPECT_MS;
-    const slices = new Slices('inspecting datasets');
+    const slices = new EventLoopYielder('inspecting datasets');
     for (const record of datasetsAmong(view, items)) {
       if (slices.isDue()) await slices.pause();
       const { id } = record;
       if (record.purged || inspected.has(id)) continue;
-      const content = contentOf(view, record);
-      const file = await this.files.here(mainFile(content), record.name);
-      const wrong = await wronglyPacked(this.deps, record.name, content, file, extension);
+      const content = getDatasetContent(view, record);
+      const file = await this.files.here(getPrimaryFile(content), record.name);
+      const wrong = await findCompressionMismatch(this.deps, record.name, content, file, extension);
       if (wrong) inspected.set(id, describeError(wrong));
       else if (file !== undefined && this.deps.clock.monotonic() <= until) {
-        // A failed inspection does not affect other datasets; `bulkDrafts` handles the missing result.
-        const one = await look(this.deps, file, extension).catch(() => undefined);
+        // A failed inspection does not affect other datasets; `buildBulkItemDrafts` handles the missing result.
+        const one = await inspectDatasetFile(this.deps, file, extension).catch(() => undefined);
         if (one !== undefined) inspected.set(id, one);
       }
     }
@@ -424,17 +450,17 @@ export class Datasets {
 function* datasetsAmong(view: AccountView, items: readonly ItemRef[]): Iterable<DatasetRecord> {
   for (const { kind, id } of items) {
     const record = view.get(kind, id);
-    if (record) yield* 'elements' in record ? datasetsIn(view, record) : [record];
+    if (record) yield* 'elements' in record ? iterateCollectionDatasets(view, record) : [record];
   }
 }
 
-function withoutContent({ record: { name }, info, state }: DatasetFacts) {
+function withoutContent({ record: { name }, info, state }: DatasetInfo) {
   const hasEnded = state === 'error' || state === 'discarded';
   if (hasEnded) return datasetErrors('no-content', { name, reason: info || `its state is ${state}` });
   return datasetErrors('not-ready', { name, state });
 }
 
-function noContent({ record: { name }, info, state, content }: DatasetFacts) {
+function noContent({ record: { name }, info, state, content }: DatasetInfo) {
   if (state === 'deferred') return datasetErrors('deferred', { name, uri: content?.origin?.uri ?? 'its source' });
   return datasetErrors('no-content', { name, reason: info || 'its job produced no output' });
 }

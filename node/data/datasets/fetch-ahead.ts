@@ -1,11 +1,11 @@
 /** Fetches the files of an archive before the download reaches them. */
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
-import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 
 /** Prefetch window, which limits what a stalled or abandoned download wastes. The last file started may exceed it. */
-export const AHEAD_BYTES_MAX = 64 * 2 ** 20;
-export const AHEAD_FILES_MAX = 1024;
+export const FETCH_AHEAD_BYTES_MAX = 64 * 2 ** 20;
+export const FETCH_AHEAD_FILES_MAX = 1024;
 
 export interface FetchAheadDeps<T> {
   /** Returns the archive member's blob if this node lacks it. */
@@ -28,7 +28,7 @@ export function fetchAhead<T>(
     let bytes = 0;
     for (const [index, member] of members.entries()) {
       offsets.push(bytes);
-      while (index - position > AHEAD_FILES_MAX || bytes - (offsets[position] ?? bytes) > AHEAD_BYTES_MAX) {
+      while (index - position > FETCH_AHEAD_FILES_MAX || bytes - (offsets[position] ?? bytes) > FETCH_AHEAD_BYTES_MAX) {
         await moves.next(signal);
       }
       const file = deps.missing(member);
@@ -45,6 +45,8 @@ export function fetchAhead<T>(
     position = index;
     moves.tell();
     if (isFirst)
-      fetchMany(due(), signal, (file, stop) => deps.fetch(file.member, file, stop).catch(ignore)).catch(ignore);
+      fetchBlobsConcurrently(due(), signal, (file, stop) => deps.fetch(file.member, file, stop).catch(ignore)).catch(
+        ignore,
+      );
   };
 }

@@ -10,7 +10,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Datasets } from './datasets.js';
 import { datasetErrors } from './errors.js';
 
-export type LengthsSource = { text: string } | { fasta: string };
+export type ChromosomeLengthsSource = { text: string } | { fasta: string };
 
 export interface GenomeBuildsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -41,14 +41,14 @@ export class GenomeBuilds {
   async add(
     view: AccountView,
     { key, name }: { key: string; name: string },
-    source: LengthsSource,
+    source: ChromosomeLengthsSource,
   ): Promise<GenomeBuildRecord> {
     const { ids, log, clock, blobs } = this.deps;
     checkCanAddBuild(view, key);
     const found =
       'text' in source
-        ? chromosomesIn(source.text)
-        : await sequenceLengths((await this.deps.datasets.open(view, source.fasta)).stream());
+        ? parseChromosomeLengths(source.text)
+        : await readFastaSequenceLengths((await this.deps.datasets.open(view, source.fasta)).stream());
     if (found.length === 0) throw datasetErrors('no-chromosomes');
     const lengths = await blobs.put(linesOf(found));
     const id = ids.next();
@@ -74,7 +74,7 @@ export class GenomeBuilds {
    */
   async remove(account: string, key: string): Promise<void> {
     await this.deps.log.append(account, (now) => {
-      const found = buildsOf(now).filter((build) => build.key === key);
+      const found = listCustomBuilds(now).filter((build) => build.key === key);
       if (found.length === 0) throw datasetErrors('no-build', { key });
       return found.map(({ id }) => ({ type: 'genome_build.deleted', payload: { id } }));
     });
@@ -89,30 +89,34 @@ export class GenomeBuilds {
     await datasets.bring(account, lengths.blob, name, signal);
     const chunks: Uint8Array[] = [];
     for await (const chunk of blobs.read(lengths.blob)) chunks.push(chunk);
-    return chromosomesIn(Buffer.concat(chunks).toString('utf8'));
+    return parseChromosomeLengths(Buffer.concat(chunks).toString('utf8'));
   }
 }
 
 /** Returns the account's non-deleted custom builds, in order of creation. */
-export function buildsOf(view: AccountView): GenomeBuildRecord[] {
+export function listCustomBuilds(view: AccountView): GenomeBuildRecord[] {
   return [...view.list('genomeBuild')].filter(({ deleted }) => !deleted);
 }
 
 /**
  * Returns a function that maps a custom build's key to its chromosome-lengths blob. The builds are loaded on first use.
  */
-export function ownLengths(view: AccountView): (key: string) => string | undefined {
+export function createCustomBuildLookup(view: AccountView): (key: string) => string | undefined {
   let known: Map<string, string> | undefined;
   return (key) => {
     if (key === '?') return undefined;
-    known ??= new Map(buildsOf(view).map((build) => [build.key, build.lengths.blob]));
+    known ??= new Map(listCustomBuilds(view).map((build) => [build.key, build.lengths.blob]));
     return known.get(key);
   };
 }
 
 /** Returns the path of a custom build's chromosome-lengths file, or undefined if it is unknown or not on this node. */
-export function lengthsPath(view: AccountView, key: string, blobs: Pick<BlobStore, 'path'>): string | undefined {
-  const build = buildsOf(view).find((one) => one.key === key);
+export function getChromosomeLengthsPath(
+  view: AccountView,
+  key: string,
+  blobs: Pick<BlobStore, 'path'>,
+): string | undefined {
+  const build = listCustomBuilds(view).find((one) => one.key === key);
   try {
     return build && blobs.path(build.lengths.blob);
   } catch (error) {
@@ -122,7 +126,7 @@ export function lengthsPath(view: AccountView, key: string, blobs: Pick<BlobStor
 }
 
 /** Parses lines of the form `name length`. Other lines are ignored. */
-export function chromosomesIn(text: string): Chromosome[] {
+export function parseChromosomeLengths(text: string): Chromosome[] {
   const found: Chromosome[] = [];
   for (const line of text.split('\n')) {
     const [, chrom = '', length = ''] =
@@ -136,7 +140,7 @@ export function chromosomesIn(text: string): Chromosome[] {
 }
 
 /** Returns the name and length of each sequence in a FASTA file, or an empty list for other formats. */
-export async function sequenceLengths(stream: AsyncIterable<Uint8Array>): Promise<Chromosome[]> {
+export async function readFastaSequenceLengths(stream: AsyncIterable<Uint8Array>): Promise<Chromosome[]> {
   const found: Chromosome[] = [];
   let header: string | undefined;
   const end = (line: string) => {
@@ -176,7 +180,7 @@ async function* linesOf(found: readonly Chromosome[]): AsyncIterable<Uint8Array>
 }
 
 function checkCanAddBuild(view: AccountView, key: string): void {
-  const known = buildsOf(view);
+  const known = listCustomBuilds(view);
   if (known.some((build) => build.key === key)) throw datasetErrors('build-taken', { key });
   if (known.length >= BUILDS_MAX) throw datasetErrors('too-many-builds', { max: BUILDS_MAX });
 }

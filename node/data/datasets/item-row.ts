@@ -3,8 +3,8 @@
  * dataset's record, so one can be cached for every item.
  */
 import type { ContentFile } from '../../../protocol/account/entries.js';
-import { type CollectionRecord, hidOf } from '../../../protocol/account/records.js';
-import type { CollectionFacts, DatasetFacts, DatasetState, ItemFacts } from './facts.js';
+import { type CollectionRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
+import type { CollectionInfo, DatasetInfo, DatasetState, HistoryItemInfo } from './item-info.js';
 
 interface Row {
   id: string;
@@ -38,18 +38,18 @@ export interface CollectionRow extends Row {
   /**
    * Computes the collection's state. Lazy, because it visits all elements and totals and most filters do not need it.
    */
-  facts(): CollectionFacts;
+  facts(): CollectionInfo;
 }
 
 export type ItemRow = DatasetRow | CollectionRow;
 
 const NONE: readonly never[] = [];
 
-export function rowOf(item: ItemFacts): ItemRow {
-  return item.kind === 'dataset' ? datasetRow(item) : collectionRow(item.record, item.updatedAt, () => item);
+export function toItemRow(item: HistoryItemInfo): ItemRow {
+  return item.kind === 'dataset' ? toDatasetRow(item) : toCollectionRow(item.record, item.updatedAt, () => item);
 }
 
-export function datasetRow(facts: DatasetFacts): DatasetRow {
+export function toDatasetRow(facts: DatasetInfo): DatasetRow {
   const { record } = facts;
   return {
     kind: 'dataset',
@@ -75,17 +75,17 @@ export function datasetRow(facts: DatasetFacts): DatasetRow {
 }
 
 /** Builds a collection's index row. The callback that computes its state is called lazily, at most once. */
-export function collectionRow(
+export function toCollectionRow(
   record: CollectionRecord,
   updatedAt: number,
-  computeInfo: () => CollectionFacts,
+  computeInfo: () => CollectionInfo,
 ): CollectionRow {
-  let facts: CollectionFacts | undefined;
+  let facts: CollectionInfo | undefined;
   return {
     kind: 'collection',
     id: record.id,
     history: record.history,
-    hid: hidOf(record),
+    hid: getHistoryItemNumber(record),
     name: record.name,
     deleted: record.deleted ?? false,
     purged: false,

@@ -1,13 +1,13 @@
 /** Filters, sorts and pages a user's jobs. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
-import { FoldedView } from '../../../protocol/log/view.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { EXPORT_TOOL, IMPORT_TOOL } from '../model-store/import-job.js';
-import { type JobRow, jobRow, jobRowsOf, oldestFirst } from './job-rows.js';
+import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
+import { MaterialisedAccountView } from '../../../protocol/log/view.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { EXPORT_HISTORY_TOOL_ID, IMPORT_HISTORY_TOOL_ID } from '../model-store/import-job.js';
+import { compareJobRowsOldestFirst, getSortedJobIndex, type JobRow, toJobRow } from './job-rows.js';
 import type { JobState } from './job-state.js';
-import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
+import { normalizeJobInputs, hasMatchingInputs as ranWithIn } from './same-inputs.js';
 
 export interface JobQuery {
   states?: readonly string[] | undefined;
@@ -32,10 +32,11 @@ export interface JobQuery {
 /** Returns the matching jobs, newest first. `state` is only called for jobs without an outcome. */
 export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobRecord) => JobState): JobRecord[] {
   const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
-  const matchesSearch = jobWords(query.words, query.email);
+  const matchesSearch = compileJobSearch(query.words, query.email);
   const recordOf = ({ id }: JobRow) => view.get('job', id) as JobRecord;
   // Import and export jobs are not part of a history's analysis, so they are only listed when filtering by tool id.
-  const isListed = ({ tool }: JobRow) => query.tools !== undefined || (tool !== IMPORT_TOOL && tool !== EXPORT_TOOL);
+  const isListed = ({ tool }: JobRow) =>
+    query.tools !== undefined || (tool !== IMPORT_HISTORY_TOOL_ID && tool !== EXPORT_HISTORY_TOOL_ID);
   const fits = (job: JobRow) =>
     (query.history === undefined || (job.history === query.history && isListed(job))) &&
     (query.tools === undefined || query.tools.includes(job.tool)) &&
@@ -56,42 +57,42 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
 /**
  * Updates the job index in batches that yield. Await this before `selectJobs`, which would otherwise block to do so.
  */
-export async function catchUpJobs(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
-  if (among === undefined) await jobRowsOf(view)?.backlog.shorten();
+export async function refreshJobIndex(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
+  if (among === undefined) await getSortedJobIndex(view)?.backlog.shorten();
 }
 
 /**
  * Returns the jobs of the given tools that satisfy `isWanted`, newest first. Loads only those tools' jobs, in batches.
  */
-export async function jobsOfTools(
+export async function findJobsByTool(
   view: AccountView,
   tools: readonly string[],
   isWanted: (job: JobRecord) => boolean,
 ): Promise<JobRecord[]> {
-  await catchUpJobs(view);
+  await refreshJobIndex(view);
   const rows = rowsFor(view, { orderBy: 'create_time' }).filter(({ tool }) => tools.includes(tool));
   const wanted: JobRecord[] = [];
-  await new Slices('searching jobs').each(rows.reverse(), ({ id }) => {
+  await new EventLoopYielder('searching jobs').each(rows.reverse(), ({ id }) => {
     const job = view.get('job', id);
     if (job !== undefined && isWanted(job)) wanted.push(job);
   });
   return wanted;
 }
 
-export async function jobCount(view: AccountView): Promise<number> {
-  await catchUpJobs(view);
+export async function countAccountJobs(view: AccountView): Promise<number> {
+  await refreshJobIndex(view);
   return rowsFor(view, { orderBy: 'create_time' }).length;
 }
 
 function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobRow[] {
-  const kept = among === undefined ? jobRowsOf(view)?.by(orderBy) : undefined;
+  const kept = among === undefined ? getSortedJobIndex(view)?.by(orderBy) : undefined;
   if (kept !== undefined) return kept;
   const jobs = among === undefined ? [...view.list('job')] : [...among].flatMap((id) => view.get('job', id) ?? []);
-  return jobs.map(jobRow).sort(oldestFirst(orderBy));
+  return jobs.map(toJobRow).sort(compareJobRowsOldestFirst(orderBy));
 }
 
-export function newestFirst(orderBy: JobQuery['orderBy']): (a: JobRecord, b: JobRecord) => number {
-  const at = (job: JobRecord) => (orderBy === 'create_time' ? job.createdAt : lastChange(job));
+export function compareJobsNewestFirst(orderBy: JobQuery['orderBy']): (a: JobRecord, b: JobRecord) => number {
+  const at = (job: JobRecord) => (orderBy === 'create_time' ? job.createdAt : getLastChangeTime(job));
   return (a, b) => at(b) - at(a) || (a.id < b.id ? 1 : -1);
 }
 
@@ -103,7 +104,7 @@ const FIELDS = new Map([
 ]);
 
 /** Compiles search text into a job filter. All terms must match; a quoted field value must match exactly. */
-export function jobWords(
+export function compileJobSearch(
   search: string | undefined,
   email: string | undefined,
 ): (job: Pick<JobRecord, 'tool'>) => boolean {
@@ -127,7 +128,7 @@ export function jobWords(
 }
 
 /** Whether the job ran with the given inputs, comparing ids only: a copy of a dataset does not match. */
-export function ranWith(job: Pick<JobRecord, 'params'>, inputs: JsonObject): boolean {
-  const nothing = new FoldedView('');
-  return ranWithIn(nothing, job, wantedInputs(nothing, inputs));
+export function hasSameInputIds(job: Pick<JobRecord, 'params'>, inputs: JsonObject): boolean {
+  const nothing = new MaterialisedAccountView('');
+  return ranWithIn(nothing, job, normalizeJobInputs(nothing, inputs));
 }

@@ -1,8 +1,8 @@
 /** An index of a user's jobs, sorted by creation and by update time, and updated from the view's change tracking. */
 
 import type { ViewChanges } from '../../../protocol/account/changes.js';
-import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
-import { Backlog } from '../histories/backlog.js';
+import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
+import { IndexBacklog } from '../histories/backlog.js';
 
 /** The fields by which jobs are filtered and sorted without loading their records. */
 export interface JobRow {
@@ -18,23 +18,23 @@ export type JobOrder = 'create_time' | 'update_time';
 
 const ORDERS: readonly JobOrder[] = ['create_time', 'update_time'];
 
-export function jobRow(job: JobRecord): JobRow {
+export function toJobRow(job: JobRecord): JobRow {
   const { id, history, tool, createdAt, outcome } = job;
-  return { id, history, tool, create_time: createdAt, update_time: lastChange(job), outcome: outcome?.state };
+  return { id, history, tool, create_time: createdAt, update_time: getLastChangeTime(job), outcome: outcome?.state };
 }
 
-export function oldestFirst(order: JobOrder): (a: JobRow, b: JobRow) => number {
+export function compareJobRowsOldestFirst(order: JobOrder): (a: JobRow, b: JobRow) => number {
   return (a, b) => a[order] - b[order] || (a.id < b.id ? -1 : Number(a.id > b.id));
 }
 
-export class JobRows {
-  readonly backlog: Backlog;
+export class SortedJobIndex {
+  readonly backlog: IndexBacklog;
   private readonly rows = new Map<string, JobRow>();
   /** Rows in each order, oldest first, so that most insertions are near the end and move few rows. */
   private readonly sorted: Record<JobOrder, JobRow[]> = { create_time: [], update_time: [] };
 
   constructor(view: AccountView, changed: Set<string>) {
-    this.backlog = new Backlog([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
+    this.backlog = new IndexBacklog([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
   }
 
   /** Returns the rows in the given order, oldest first. The array is valid until the account view changes. */
@@ -45,7 +45,7 @@ export class JobRows {
 
   private replace(job: JobRecord | undefined): void {
     if (job === undefined) return;
-    const [before, row] = [this.rows.get(job.id), jobRow(job)];
+    const [before, row] = [this.rows.get(job.id), toJobRow(job)];
     this.rows.set(job.id, row);
     for (const order of ORDERS) {
       const rows = this.sorted[order];
@@ -61,7 +61,7 @@ export class JobRows {
 
 /** Finds the row's index, or its insertion point, by binary search. */
 function findPosition(rows: readonly JobRow[], row: JobRow, order: JobOrder): number {
-  const compare = oldestFirst(order);
+  const compare = compareJobRowsOldestFirst(order);
   let [from, to] = [0, rows.length];
   while (from < to) {
     const middle = (from + to) >>> 1;
@@ -71,12 +71,12 @@ function findPosition(rows: readonly JobRow[], row: JobRow, order: JobOrder): nu
   return from;
 }
 
-const indexCache = new WeakMap<ViewChanges, JobRows>();
+const indexCache = new WeakMap<ViewChanges, SortedJobIndex>();
 
 /** Returns the cached job index of an account view, or undefined if the view does not track changes. */
-export function jobRowsOf(view: AccountView): JobRows | undefined {
+export function getSortedJobIndex(view: AccountView): SortedJobIndex | undefined {
   const { changes } = view;
   if (changes === undefined) return undefined;
-  if (!indexCache.has(changes)) indexCache.set(changes, new JobRows(view, changes.followJobs()));
+  if (!indexCache.has(changes)) indexCache.set(changes, new SortedJobIndex(view, changes.followJobs()));
   return indexCache.get(changes);
 }

@@ -14,7 +14,14 @@ export type JobState =
   | 'stopped'
   | 'skipped';
 
-export const TERMINAL: ReadonlySet<JobState> = new Set(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
+export const TERMINAL_JOB_STATES: ReadonlySet<JobState> = new Set([
+  'ok',
+  'error',
+  'deleted',
+  'failed',
+  'stopped',
+  'skipped',
+]);
 
 /** In-memory state of a job that this node is processing. Discarded when the job finishes or the node restarts. */
 export interface LocalJobState {
@@ -25,14 +32,14 @@ export interface LocalJobState {
   notice?: string;
 }
 
-export function jobState(job: JobRecord, local: LocalJobState | undefined): JobState {
+export function getJobState(job: JobRecord, local: LocalJobState | undefined): JobState {
   if (job.outcome) return job.outcome.state;
   if (job.cancelled) return 'deleted';
   return local?.state ?? (Object.keys(job.attempts).length > 0 ? 'queued' : 'new');
 }
 
 /** Whether the job uploads a user's files. */
-export function isUpload({ tool }: { tool: string }): boolean {
+export function isUploadJob({ tool }: { tool: string }): boolean {
   return tool === 'upload1' || tool === '__DATA_FETCH__';
 }
 

@@ -1,15 +1,15 @@
 /** Lists history items using the history indexes, so that only the records on the requested page are loaded. */
 import type { AccountView } from '../../../protocol/account/records.js';
-import { talliesOf } from '../histories/tallies.js';
+import { getHistoryIndexes } from '../histories/account-indexes.js';
 import {
   type ContentsPage,
   type ContentsQuery,
   compileQuery,
-  pageOfRows,
-  relatedHid,
+  getRelatedHidFilter,
+  paginateRows,
   selectItems,
 } from './contents.js';
-import { datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
+import { getDatasetInfo, getHistoryItems, type HistoryItemInfo, type JobActivity } from './item-info.js';
 import type { ItemRow } from './item-row.js';
 
 /**
@@ -22,22 +22,22 @@ export function listItems(
   query: ContentsQuery,
   activity: JobActivity,
 ): ContentsPage {
-  const indexes = relatedHid(query) === undefined ? talliesOf(view, activity) : undefined;
+  const indexes = getRelatedHidFilter(query) === undefined ? getHistoryIndexes(view, activity) : undefined;
   if (indexes === undefined) {
-    const items = histories.flatMap((history) => historyItems(view, history, activity));
+    const items = histories.flatMap((history) => getHistoryItems(view, history, activity));
     return selectItems(items, query, view);
   }
   const compiled = compileQuery(query);
   const all = histories.map((history) => indexes.of(history).now().blocks);
   const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
   const matching = () => all.flatMap((blocks) => blocks.matching(compiled));
-  const { rows, total, size } = only?.select(compiled) ?? pageOfRows(matching(), compiled);
-  return { items: rows.map((row) => factsOf(view, row, activity)), total, size };
+  const { rows, total, size } = only?.select(compiled) ?? paginateRows(matching(), compiled);
+  return { items: rows.map((row) => loadItemInfo(view, row, activity)), total, size };
 }
 
-export function factsOf(view: AccountView, row: ItemRow, activity: JobActivity): ItemFacts {
+export function loadItemInfo(view: AccountView, row: ItemRow, activity: JobActivity): HistoryItemInfo {
   if (row.kind === 'collection') return row.facts();
   const record = view.get('dataset', row.id);
   if (record === undefined) throw new Error(`dataset ${row.id} is in the history index but has no record`);
-  return datasetFacts(view, record, activity);
+  return getDatasetInfo(view, record, activity);
 }

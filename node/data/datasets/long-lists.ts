@@ -1,29 +1,29 @@
 /** Lists any number of history items, in batches that yield to other requests. */
 
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { datasetsIn } from '../collections/places.js';
-import { itemsIn } from '../histories/item-walk.js';
-import { page } from '../histories/query.js';
-import { talliesOf } from '../histories/tallies.js';
-import { makerOf } from '../provenance/lineage.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { iterateCollectionDatasets } from '../collections/traversal.js';
+import { getHistoryIndexes } from '../histories/account-indexes.js';
+import { iterateHistoryRecords } from '../histories/item-walk.js';
+import { applyOffsetAndLimit } from '../histories/query.js';
+import { findProducingJob } from '../provenance/lineage.js';
 import type { ItemRef } from './bulk.js';
 import {
   type ContentsPage,
   type ContentsQuery,
   compileQuery,
-  relatedHid,
-  relatedTo,
+  createFieldsWithRelated,
+  getRelatedHidFilter,
+  iterateRelatedItemIds,
   selectItems,
-  withRelated,
 } from './contents.js';
-import { collectionFacts, datasetFacts, type ItemFacts, type JobActivity } from './facts.js';
+import { getCollectionInfo, getDatasetInfo, type HistoryItemInfo, type JobActivity } from './item-info.js';
 import type { ItemRow } from './item-row.js';
-import { factsOf } from './listing.js';
+import { loadItemInfo } from './listing.js';
 
 /** A page whose items and order are fixed, but whose item details are loaded during iteration. */
-export interface LongPage extends Omit<ContentsPage, 'items'> {
-  items: Iterable<ItemFacts>;
+export interface LazyItemPage extends Omit<ContentsPage, 'items'> {
+  items: Iterable<HistoryItemInfo>;
   /** Returns the kind and id of each item, without loading any record. */
   refs(): ItemRef[];
 }
@@ -32,32 +32,37 @@ export interface LongPage extends Omit<ContentsPage, 'items'> {
  * Like `listItems`, but sorts in batches and loads items lazily. Call it once the history indexes are up to date.
  * @throws `histories/bad-filter`, `histories/bad-order`
  */
-export async function longPage(
+export async function listItemsLazily(
   view: AccountView,
   histories: readonly string[],
   query: ContentsQuery,
   activity: JobActivity,
-): Promise<LongPage> {
-  const indexes = talliesOf(view, activity);
+): Promise<LazyItemPage> {
+  const indexes = getHistoryIndexes(view, activity);
   if (indexes === undefined) {
-    const found = selectItems(await allItems(view, histories, activity), query, view);
+    const found = selectItems(await loadAllHistoryItems(view, histories, activity), query, view);
     return { ...found, refs: () => found.items.map(refOf) };
   }
-  const hid = relatedHid(query);
-  const fields = hid === undefined ? undefined : await relatedFields(await allItems(view, histories, activity), hid);
+  const hid = getRelatedHidFilter(query);
+  const fields =
+    hid === undefined ? undefined : await relatedFields(await loadAllHistoryItems(view, histories, activity), hid);
   const compiled = compileQuery(query, fields);
   const all = histories.map((history) => indexes.of(history).now().blocks);
   const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
   const sorted = async (matching: ItemRow[]) => ({
-    rows: page(await new Slices(LISTING).sorted(matching, compiled.order), compiled.offset, compiled.limit),
+    rows: applyOffsetAndLimit(
+      await new EventLoopYielder(LISTING).sorted(matching, compiled.order),
+      compiled.offset,
+      compiled.limit,
+    ),
     total: matching.length,
     size: matching.reduce((sum, row) => sum + row.size, 0),
   });
   const { rows, total, size } = only?.select(compiled) ?? (await sorted(all.flatMap((one) => one.matching(compiled))));
-  if (rows.length > ROWS_PER_TURN) await new Slices(LISTING).pause();
+  if (rows.length > ROWS_PER_TURN) await new EventLoopYielder(LISTING).pause();
   const items = {
     *[Symbol.iterator]() {
-      for (const row of rows) yield factsOf(view, row, activity);
+      for (const row of rows) yield loadItemInfo(view, row, activity);
     },
   };
   return { items, refs: () => rows.map(refOf), total, size };
@@ -67,12 +72,12 @@ const LISTING = 'listing items';
 /** Number of selected rows above which the listing yields to the event loop before returning. */
 const ROWS_PER_TURN = 5000;
 
-async function relatedFields(items: readonly ItemFacts[], hid: string) {
+async function relatedFields(items: readonly HistoryItemInfo[], hid: string) {
   const related = new Set<string>();
-  await new Slices(LISTING).each(relatedTo(items, hid), (ids) => {
+  await new EventLoopYielder(LISTING).each(iterateRelatedItemIds(items, hid), (ids) => {
     for (const id of ids) related.add(id);
   });
-  return withRelated(hid, related);
+  return createFieldsWithRelated(hid, related);
 }
 
 function refOf({ kind, id }: ItemRef): ItemRef {
@@ -80,27 +85,33 @@ function refOf({ kind, id }: ItemRef): ItemRef {
 }
 
 /** Returns all datasets and collections of the histories, loading them in batches that yield to the event loop. */
-export async function allItems(
+export async function loadAllHistoryItems(
   view: AccountView,
   histories: readonly string[],
   activity: JobActivity,
-): Promise<ItemFacts[]> {
-  const slices = new Slices(LISTING);
-  const items: ItemFacts[] = [];
+): Promise<HistoryItemInfo[]> {
+  const slices = new EventLoopYielder(LISTING);
+  const items: HistoryItemInfo[] = [];
   for (const history of histories) {
-    await slices.each(itemsIn(view, history, 'dataset'), (record) => items.push(datasetFacts(view, record, activity)));
-    for (const record of itemsIn(view, history, 'collection')) {
-      await readElements(view, record, slices);
-      items.push(collectionFacts(view, record, activity));
+    await slices.each(iterateHistoryRecords(view, history, 'dataset'), (record) =>
+      items.push(getDatasetInfo(view, record, activity)),
+    );
+    for (const record of iterateHistoryRecords(view, history, 'collection')) {
+      await preloadCollectionElements(view, record, slices);
+      items.push(getCollectionInfo(view, record, activity));
     }
   }
   return items;
 }
 
 /** Loads a collection's datasets and their jobs in batches, so that later synchronous code finds them cached. */
-export function readElements(view: AccountView, record: CollectionRecord, slices: Slices): Promise<void> {
-  return slices.each(datasetsIn(view, record), (dataset) => {
-    const producer = makerOf(view, dataset);
+export function preloadCollectionElements(
+  view: AccountView,
+  record: CollectionRecord,
+  slices: EventLoopYielder,
+): Promise<void> {
+  return slices.each(iterateCollectionDatasets(view, record), (dataset) => {
+    const producer = findProducingJob(view, dataset);
     return producer && view.get('job', producer.job);
   });
 }

@@ -1,5 +1,5 @@
 /** Shrinks the outcome of a local or imported job until it fits into one log entry. */
-import type { Content, JobOutcome } from '../../../protocol/account/entries.js';
+import type { DatasetContent, JobOutcome } from '../../../protocol/account/entries.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
 /** Maximum JSON size of a job outcome, leaving space for the overhead that the log adds to a payload. */
@@ -8,48 +8,53 @@ export const OUTCOME_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
 /**
  * Drops the least useful data until the outcome fits: first logs and command line beyond a few KiB (JSON escapes can
  * make them six times longer), then peeks, metadata and messages, and finally the input blob ids. Outputs are never
- * dropped; their number is limited at submission (`leastOutcomeBytes`).
+ * dropped; their number is limited at submission (`minimumOutcomeBytes`).
  */
-export function fitOutcome(outcome: JobOutcome, bytesMax = OUTCOME_BYTES_MAX): JobOutcome {
+export function shrinkOutcomeToFit(outcome: JobOutcome, bytesMax = OUTCOME_BYTES_MAX): JobOutcome {
   const steps: ((outcome: JobOutcome) => JobOutcome)[] = [
     (o) => ({
       ...o,
-      stdout: clip(o.stdout, 2048),
-      stderr: clip(o.stderr, 2048),
-      commandLine: clip(o.commandLine, 4096),
+      stdout: clipText(o.stdout, 2048),
+      stderr: clipText(o.stderr, 2048),
+      commandLine: clipText(o.commandLine, 4096),
     }),
-    (o) => mapOutputs(o, (content) => ({ ...content, peek: clip(content.peek, 256), info: clip(content.info, 256) })),
+    (o) =>
+      mapOutputs(o, (content) => ({
+        ...content,
+        peek: clipText(content.peek, 256),
+        info: clipText(content.info, 256),
+      })),
     (o) => mapOutputs(o, (content) => ({ ...content, metadata: {}, peek: '' })),
     (o) => ({
       ...o,
       stdout: '',
       stderr: '',
-      commandLine: clip(o.commandLine, 512),
-      message: clip(o.message ?? '', 512),
+      commandLine: clipText(o.commandLine, 512),
+      message: clipText(o.message ?? '', 512),
     }),
     (o) => mapOutputs(o, ({ createdFrom: _, ...content }) => ({ ...content, info: '', blurb: '' })),
     ({ inputBlobs: _, toolVersion: __, digests: ___, programs: ____, ...o }) => ({ ...o, commandLine: '' }),
   ];
   let fitting = outcome;
   for (const step of steps) {
-    if (jsonBytes(fitting) <= bytesMax) return fitting;
+    if (getJsonByteLength(fitting) <= bytesMax) return fitting;
     fitting = step(fitting);
   }
   return fitting;
 }
 
-export function jsonBytes(value: unknown): number {
+export function getJsonByteLength(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value));
 }
 
 /** Truncates text to at most `chars` UTF-16 code units, without splitting a surrogate pair. */
-export function clip(text: string, chars: number): string {
+export function clipText(text: string, chars: number): string {
   if (text.length <= chars) return text;
   const cut = text.slice(0, chars);
   return /[\ud800-\udbff]$/.test(cut) ? cut.slice(0, -1) : cut;
 }
 
-function mapOutputs(outcome: JobOutcome, change: (content: Content) => Content): JobOutcome {
+function mapOutputs(outcome: JobOutcome, change: (content: DatasetContent) => DatasetContent): JobOutcome {
   const outputs = Object.fromEntries(Object.entries(outcome.outputs).map(([name, it]) => [name, change(it)]));
   return { ...outcome, outputs };
 }

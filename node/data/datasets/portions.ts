@@ -1,9 +1,9 @@
 /** Splits long lists into parts that each fit in one log entry. */
 
-export const ENTRY_BYTES = 48 * 1024;
+export const ENTRY_PART_BYTES_MAX = 48 * 1024;
 
 /** Splits items, in order, into parts of at most `itemsMax` items and `bytesMax` bytes of JSON. */
-export function portions<T>(items: readonly T[], itemsMax: number, bytesMax = ENTRY_BYTES): T[][] {
+export function splitIntoEntryParts<T>(items: readonly T[], itemsMax: number, bytesMax = ENTRY_PART_BYTES_MAX): T[][] {
   const parts: T[][] = [];
   let bytes = 0;
   for (const item of items) {

@@ -24,7 +24,7 @@ export const rowErrors = defineErrors('rows', {
   },
 });
 
-export interface RowsWanted {
+export interface RowRangeRequest {
   /** Number of rows to skip. */
   offset: number;
   /** Maximum number of rows to return; undefined for no limit. */
@@ -55,7 +55,7 @@ export class RowReader {
    * Reads the requested range of rows from an open dataset.
    * @throws `rows/too-many`, `rows/too-far`
    */
-  async read(open: OpenDataset, request: RowsWanted): Promise<string[]> {
+  async read(open: OpenDataset, request: RowRangeRequest): Promise<string[]> {
     const { name } = open.facts.record;
     const key = `${open.file.blob} ${request.blankLines} ${request.comment}`;
     const from = this.nearest(key, request.offset);
@@ -124,7 +124,7 @@ async function* linesFrom(open: OpenDataset, start: number): AsyncGenerator<{ li
   if (held > 0) yield { line: Buffer.concat(parts), next: open.size };
 }
 
-function isRow(line: Buffer, { comment, blankLines }: RowsWanted): boolean {
+function isRow(line: Buffer, { comment, blankLines }: RowRangeRequest): boolean {
   if (
     comment !== '' &&
     line

@@ -5,18 +5,23 @@
  */
 
 import { hash } from 'node:crypto';
-import { mainFile } from '../../../protocol/account/entries.js';
+import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
-  contentOf,
   type DatasetRecord,
+  getDatasetContent,
+  getMergedMetadata,
   type JobRecord,
-  metadataOf,
 } from '../../../protocol/account/records.js';
-import { findPlace, NESTING_MAX, type Place, placesIn } from '../collections/places.js';
+import {
+  COLLECTION_NESTING_MAX,
+  type CollectionSlot,
+  findCollectionSlot,
+  listCollectionSlots,
+} from '../collections/traversal.js';
 
-export type Wanted = readonly { path: string; value: InputValue }[];
+export type NormalizedJobInputs = readonly { path: string; value: InputValue }[];
 
 /** A normalised input value: a scalar as text, an ordered list of datasets, or a batch. */
 type InputValue = string | Leaf[] | Batch;
@@ -41,29 +46,33 @@ interface Batch {
 const DEPTH_MAX = 20;
 
 /** Normalises the requested inputs once, for comparison with many jobs. */
-export function wantedInputs(view: AccountView, inputs: JsonObject): Wanted {
+export function normalizeJobInputs(view: AccountView, inputs: JsonObject): NormalizedJobInputs {
   return Array.from(flatten(view, inputs), ([path, value]) => ({ path, value }));
 }
 
-export function ranWith(view: AccountView, job: Pick<JobRecord, 'params'>, requested: Wanted): boolean {
+export function hasMatchingInputs(
+  view: AccountView,
+  job: Pick<JobRecord, 'params'>,
+  requested: NormalizedJobInputs,
+): boolean {
   if (requested.length === 0) return true;
   const state = flatten(view, job.params);
   return requested.every(({ path, value }) => isSame(value, state.get(path)));
 }
 
 /** Hashes all properties of the input datasets that a tool can read. The owner can change most of them later. */
-export function inputsDigest(view: AccountView, params: JsonObject): string {
+export function computeInputsDigest(view: AccountView, params: JsonObject): string {
   return digestOf(view, flatten(view, params));
 }
 
 /**
- * Like `ranWith`, but the requested datasets must not be deleted, and must have the properties that the job's inputs
+ * Like `hasMatchingInputs`, but the requested datasets must not be deleted, and must have the properties that the job's inputs
  * had when it ran. A job without a digest, such as an unfinished one, is compared by its inputs' current properties.
  */
-export function ranWithUnchanged(
+export function hasMatchingUnchangedInputs(
   view: AccountView,
   job: Pick<JobRecord, 'params' | 'outcome'>,
-  requested: Wanted,
+  requested: NormalizedJobInputs,
 ): boolean {
   const state = flatten(view, job.params);
   if (!requested.every(({ path, value }) => isSame(value, state.get(path)))) return false;
@@ -97,10 +106,10 @@ function digestOf(view: AccountView, state: ReadonlyMap<string, InputValue>): st
   const properties = ({ record, identifier, context }: Leaf) => {
     if (record === undefined) return null;
     const { name, extension, genomeBuild = '?', tags = [] } = record;
-    const content = contentOf(view, record);
-    const metadata = Object.entries(metadataOf(content, record)).sort(byKey);
+    const content = getDatasetContent(view, record);
+    const metadata = Object.entries(getMergedMetadata(content, record)).sort(byKey);
     const readTags = tags.filter((tag) => /^(?:group|name):/.test(tag)).sort();
-    return [mainFile(content)?.id, name, identifier ?? name, extension, genomeBuild, metadata, readTags, context];
+    return [getPrimaryFile(content)?.id, name, identifier ?? name, extension, genomeBuild, metadata, readTags, context];
   };
   const inputs = [...state]
     .sort(byKey)
@@ -109,14 +118,15 @@ function digestOf(view: AccountView, state: ReadonlyMap<string, InputValue>): st
 }
 
 /** Whether the job had exactly these inputs. For example, it must not have additional repeat items. */
-export function ranAs(view: AccountView, job: Pick<JobRecord, 'params'>, state: JsonObject): boolean {
+export function hasIdenticalInputs(view: AccountView, job: Pick<JobRecord, 'params'>, state: JsonObject): boolean {
   return (
-    ranWith(view, job, wantedInputs(view, state)) && ranWith(view, { params: state }, wantedInputs(view, job.params))
+    hasMatchingInputs(view, job, normalizeJobInputs(view, state)) &&
+    hasMatchingInputs(view, { params: state }, normalizeJobInputs(view, job.params))
   );
 }
 
 /** Whether all outputs of the job still exist and are not deleted, so that its result can be reused. */
-export function hasItsOutputs(view: AccountView, job: Pick<JobRecord, 'outputs' | 'outputCollections'>): boolean {
+export function hasUndeletedOutputs(view: AccountView, job: Pick<JobRecord, 'outputs' | 'outputCollections'>): boolean {
   const isThere = (record: { deleted?: boolean; purged?: boolean } | undefined) =>
     record !== undefined && !record.deleted && !record.purged;
   return (
@@ -180,13 +190,13 @@ function datasetsIn(view: AccountView, value: JsonValue): Leaf[] | Batch | undef
     const record = view.get('dataset', id);
     return [{ dataset: originOf(view, record, id), identifier: name, record, isDeleted: record?.deleted }];
   }
-  const place = src === 'dce' ? findPlace(view, id)?.place : undefined;
+  const place = src === 'dce' ? findCollectionSlot(view, id)?.place : undefined;
   if (place?.dataset) return leavesOf(view, place);
   const collection = place?.collection ?? view.get('collection', id);
   if (collection === undefined) return [{ dataset: id, identifier: name }];
   const { collectionType, sheet, deleted } = collection;
   const outer = [name ?? place?.identifier ?? collection.name, collectionType];
-  return placesIn(view, collection).flatMap((one, index) => {
+  return listCollectionSlots(view, collection).flatMap((one, index) => {
     const columns = index === 0 ? sheet?.columns.map((column) => column.name) : undefined;
     const context = [...outer, columns, sheet?.rows[one.identifier]];
     return leavesOf(view, one, context).map((leaf) => ({ ...leaf, isDeleted: deleted }));
@@ -201,7 +211,7 @@ function partsOf(view: AccountView, value: JsonValue): Leaf[][] {
     const whole = datasetsIn(view, value);
     return Array.isArray(whole) ? [whole] : [];
   }
-  const places = collection.deleted ? [] : placesIn(view, collection);
+  const places = collection.deleted ? [] : listCollectionSlots(view, collection);
   return [
     ...places.map((one) => leavesOf(view, one)),
     ...places.flatMap((one) => leavesOf(view, one)).map((one) => [one]),
@@ -210,13 +220,13 @@ function partsOf(view: AccountView, value: JsonValue): Leaf[][] {
 
 function leavesOf(
   view: AccountView,
-  { identifier, dataset, collection }: Place,
+  { identifier, dataset, collection }: CollectionSlot,
   context?: unknown[],
   depth = 0,
 ): Leaf[] {
   if (dataset) return [{ dataset: originOf(view, dataset, dataset.id), identifier, record: dataset, context }];
-  if (collection === undefined || depth > NESTING_MAX) return [];
-  return placesIn(view, collection).flatMap((one) =>
+  if (collection === undefined || depth > COLLECTION_NESTING_MAX) return [];
+  return listCollectionSlots(view, collection).flatMap((one) =>
     leavesOf(view, one, context && [...context, identifier], depth + 1),
   );
 }

@@ -1,10 +1,10 @@
 /** Datasets that hold one value as JSON: the outputs of expression tools, and the nulls of skipped workflow steps. */
-import type { Content } from '../../../protocol/account/entries.js';
+import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 
-export const NULL_TEXT = 'null';
+export const JSON_NULL_TEXT = 'null';
 /** The datatype of a dataset that holds one value as JSON. */
-export const VALUE_TYPE = 'expression.json';
+export const JSON_VALUE_DATATYPE = 'expression.json';
 
 const PEEK_CHARS_MAX = 1024;
 
@@ -16,17 +16,17 @@ export async function storeText(blobs: Pick<BlobStore, 'put'>, text: string): Pr
   return (await blobs.put(bytes())).blob;
 }
 
-export function storeNull(blobs: Pick<BlobStore, 'put'>): Promise<string> {
-  return storeText(blobs, NULL_TEXT);
+export function storeJsonNullBlob(blobs: Pick<BlobStore, 'put'>): Promise<string> {
+  return storeText(blobs, JSON_NULL_TEXT);
 }
 
-export function valueContent(blob: string, json: string): Content {
+export function createJsonValueContent(blob: string, json: string): DatasetContent {
   const size = Buffer.byteLength(json);
-  const files: Content['files'] = [{ role: 'primary', path: '', blob, size }];
+  const files: DatasetContent['files'] = [{ role: 'primary', path: '', blob, size }];
   const peek = json.slice(0, PEEK_CHARS_MAX);
-  return { state: 'ok', extension: VALUE_TYPE, files, size, peek, blurb: 'value', info: '', metadata: {} };
+  return { state: 'ok', extension: JSON_VALUE_DATATYPE, files, size, peek, blurb: 'value', info: '', metadata: {} };
 }
 
-export function nullContent(blob: string): Content {
-  return { ...valueContent(blob, NULL_TEXT), blurb: 'skipped' };
+export function createSkippedContent(blob: string): DatasetContent {
+  return { ...createJsonValueContent(blob, JSON_NULL_TEXT), blurb: 'skipped' };
 }

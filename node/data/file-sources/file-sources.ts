@@ -4,7 +4,7 @@
  * URL-encoded, because clients send it back that way.
  */
 import { z } from 'zod';
-import { sourceErrors } from '../../remote/errors.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 
 const common = {
   id: z.string().regex(/^[a-zA-Z0-9_][\w.-]{0,99}$/, 'must be a short name of letters, digits, "_", "." and "-"'),
@@ -33,15 +33,15 @@ const bucketSourceSchema = z.strictObject({
 const fileSource = z.union([folderSourceSchema, bucketSourceSchema]);
 
 export type FolderSource = z.output<typeof folderSourceSchema>;
-export type StoreSource = z.output<typeof bucketSourceSchema>;
+export type BucketFileSource = z.output<typeof bucketSourceSchema>;
 export type FileSource = z.output<typeof fileSource>;
 
-export const fileSources = z
+export const fileSourcesSchema = z
   .array(fileSource)
   .max(100)
   .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not contain duplicate ids');
 
-export interface SourceEntry {
+export interface FileSourceEntry {
   /** Path relative to the root of the file source, without a leading slash. */
   path: string;
   isFolder: boolean;
@@ -49,8 +49,8 @@ export interface SourceEntry {
   changedAt: Date;
 }
 
-export interface SourceListing {
-  entries: SourceEntry[];
+export interface FileSourceListing {
+  entries: FileSourceEntry[];
   /** Number of entries across all pages. */
   total: number;
 }
@@ -63,7 +63,7 @@ export interface ListOptions {
   limit: number;
 }
 
-export interface SourcePlace<S extends FileSource = FileSource> {
+export interface FileSourceLocation<S extends FileSource = FileSource> {
   source: S;
   /** Path within the file source, without leading or trailing slashes; empty for the root. */
   path: string;
@@ -73,18 +73,18 @@ const SCHEME = 'gxfiles://';
 const URI_CHARS_MAX = 10_000;
 
 /** Returns the file sources that a user may use. Requests and upload jobs see only these, so the others stay hidden. */
-export function allowedSources(
+export function filterAllowedFileSources(
   sources: readonly FileSource[],
   user: { groups: readonly string[]; isAdmin?: boolean | undefined },
 ): FileSource[] {
   return sources.filter(({ groups }) => user.isAdmin || (groups?.some((name) => user.groups.includes(name)) ?? true));
 }
 
-export function isSourceUri(text: string): boolean {
+export function isFileSourceUri(text: string): boolean {
   return text.slice(0, SCHEME.length).toLowerCase() === SCHEME;
 }
 
-export function sourceUri({ id }: Pick<FileSource, 'id'>, path = ''): string {
+export function formatFileSourceUri({ id }: Pick<FileSource, 'id'>, path = ''): string {
   return `${SCHEME}${id}${path === '' ? '' : `/${path}`}`;
 }
 
@@ -92,16 +92,17 @@ export function sourceUri({ id }: Pick<FileSource, 'id'>, path = ''): string {
  * Parses a `gxfiles://` URI into its file source and path.
  * @throws `file-sources/unknown`, `file-sources/bad-path`
  */
-export function sourcePlace<S extends FileSource>(sources: readonly S[], uri: string): SourcePlace<S> {
+export function parseFileSourceUri<S extends FileSource>(sources: readonly S[], uri: string): FileSourceLocation<S> {
   const [id = '', ...parts] = uri.slice(0, URI_CHARS_MAX).slice(SCHEME.length).split('/');
   const shown = { uri: uri.slice(0, 200) };
-  if (!isSourceUri(uri)) throw sourceErrors('bad-path', { ...shown, reason: `it does not begin with ${SCHEME}` });
-  if (uri.length > URI_CHARS_MAX) throw sourceErrors('bad-path', { ...shown, reason: 'it is too long' });
+  if (!isFileSourceUri(uri))
+    throw fileSourceErrors('bad-path', { ...shown, reason: `it does not begin with ${SCHEME}` });
+  if (uri.length > URI_CHARS_MAX) throw fileSourceErrors('bad-path', { ...shown, reason: 'it is too long' });
   const source = sources.find((one) => one.id === id);
-  if (source === undefined) throw sourceErrors('unknown', { id: id.slice(0, 100) });
+  if (source === undefined) throw fileSourceErrors('unknown', { id: id.slice(0, 100) });
   const names = parts.filter((part) => part !== '' && part !== '.');
   if (names.includes('..') || uri.includes('\0')) {
-    throw sourceErrors('bad-path', { ...shown, reason: 'the path must stay inside the file source' });
+    throw fileSourceErrors('bad-path', { ...shown, reason: 'the path must stay inside the file source' });
   }
   return { source, path: names.join('/') };
 }

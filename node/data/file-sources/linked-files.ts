@@ -6,12 +6,12 @@ import type { Stats } from 'node:fs';
 import { join } from 'node:path';
 import type { LinkedFile } from '../../../protocol/account/entries.js';
 import { type DomainError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { sourceErrors } from '../../remote/errors.js';
-import { type FileSource, type FolderSource, type SourcePlace, sourcePlace } from './file-sources.js';
-import { bytesOf, openInFolder } from './source-folder.js';
+import { fileSourceErrors } from '../../remote/errors.js';
+import { type FileSource, type FileSourceLocation, type FolderSource, parseFileSourceUri } from './file-sources.js';
+import { openInFolder, readFileChunks } from './source-folder.js';
 
 /** A file's size and modification time, used to detect changes. */
-export type Stamp = Pick<LinkedFile, 'size' | 'changedAt'>;
+export type FileSizeAndMtime = Pick<LinkedFile, 'size' | 'changedAt'>;
 
 export interface LinkedFilesOptions {
   /** PeerId of this node. */
@@ -19,11 +19,11 @@ export interface LinkedFilesOptions {
   sources: readonly FileSource[];
 }
 
-export function stampOf({ size, mtimeMs }: Stats): Stamp {
+export function getSizeAndMtime({ size, mtimeMs }: Stats): FileSizeAndMtime {
   return { size, changedAt: Math.max(0, Math.floor(mtimeMs)) };
 }
 
-export function isSameStamp(a: Stamp, b: Stamp): boolean {
+export function isSameSizeAndMtime(a: FileSizeAndMtime, b: FileSizeAndMtime): boolean {
   return a.size === b.size && a.changedAt === b.changedAt;
 }
 
@@ -31,18 +31,18 @@ export function isSameStamp(a: Stamp, b: Stamp): boolean {
  * Parses a file source URI and checks that the source is a folder, whose files can be linked.
  * @throws `file-sources/unknown`, `file-sources/bad-path`, `file-sources/not-linked`
  */
-export function linkablePlace(sources: readonly FileSource[], uri: string): SourcePlace<FolderSource> {
-  const { source, path } = sourcePlace(sources, uri);
+export function parseLinkableUri(sources: readonly FileSource[], uri: string): FileSourceLocation<FolderSource> {
+  const { source, path } = parseFileSourceUri(sources, uri);
   if (!('folder' in source)) {
-    throw sourceErrors('not-linked', { uri, reason: 'it is in an S3 bucket, not in a folder on this node' });
+    throw fileSourceErrors('not-linked', { uri, reason: 'it is in an S3 bucket, not in a folder on this node' });
   }
   return { source, path };
 }
 
 /** Returns the expected local path of a linked file, or undefined if its file source is no longer configured. */
-export function linkedPath(sources: readonly FileSource[], uri: string): string | undefined {
+export function getLinkedFilePath(sources: readonly FileSource[], uri: string): string | undefined {
   try {
-    const { source, path } = linkablePlace(sources, uri);
+    const { source, path } = parseLinkableUri(sources, uri);
     return join(source.folder, path);
   } catch (error) {
     if (isDomainError(error)) return undefined;
@@ -78,7 +78,7 @@ export class LinkedFiles {
   ): AsyncGenerator<Buffer> {
     const { file } = await this.open(linked, name);
     try {
-      for await (const { bytes } of bytesOf(file, linked.uri, range)) yield bytes;
+      for await (const { bytes } of readFileChunks(file, linked.uri, range)) yield bytes;
     } finally {
       await file.close();
     }
@@ -86,14 +86,14 @@ export class LinkedFiles {
 
   private async open(linked: LinkedFile, name: string) {
     const { uri, nodeName } = linked;
-    if (!this.isHere(linked)) throw sourceErrors('linked-elsewhere', { name, node: nodeName });
+    if (!this.isHere(linked)) throw fileSourceErrors('linked-elsewhere', { name, node: nodeName });
     const changed = (reason: string, cause?: unknown) =>
-      sourceErrors('linked-changed', { name, uri, reason }, { cause });
-    const find = async () => openInFolder(linkablePlace(this.options.sources, uri));
+      fileSourceErrors('linked-changed', { name, uri, reason }, { cause });
+    const find = async () => openInFolder(parseLinkableUri(this.options.sources, uri));
     const opened = await find().catch((error: unknown) => {
       throw isDomainError(error) ? changed(reasonOf(error, uri), error) : error;
     });
-    if (isSameStamp(stampOf(opened.stat), linked)) return opened;
+    if (isSameSizeAndMtime(getSizeAndMtime(opened.stat), linked)) return opened;
     await opened.file.close();
     throw changed(
       `it now has ${opened.stat.size} bytes (modified ${opened.stat.mtime.toISOString()}), but had ${linked.size} bytes (modified ${new Date(linked.changedAt).toISOString()}) when it was linked`,

@@ -4,7 +4,7 @@
  */
 import { createHash, createHmac } from 'node:crypto';
 
-export interface StoreKey {
+export interface S3AccessKey {
   id: string;
   secret: string;
 }
@@ -13,10 +13,15 @@ const EMPTY = createHash('sha256').update('').digest('hex');
 const SIGNED = 'host;x-amz-content-sha256;x-amz-date';
 
 /**
- * Returns the signature headers for a GET. The URL's path and query must be escaped with `encoded`, and the query
+ * Returns the signature headers for a GET. The URL's path and query must be escaped with `encodeS3UriComponent`, and the query
  * sorted.
  */
-export function signedHeaders(url: URL, { id, secret }: StoreKey, region: string, now: Date): Record<string, string> {
+export function signS3Request(
+  url: URL,
+  { id, secret }: S3AccessKey,
+  region: string,
+  now: Date,
+): Record<string, string> {
   const time = `${now.toISOString().slice(0, 19).replace(/[-:]/g, '')}Z`;
   const day = time.slice(0, 8);
   const request = [
@@ -40,7 +45,7 @@ export function signedHeaders(url: URL, { id, secret }: StoreKey, region: string
 }
 
 /** Percent-encodes all but unreserved characters. S3 requires exactly this encoding for a signature to match. */
-export function encoded(text: string): string {
+export function encodeS3UriComponent(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,
     (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,

@@ -5,16 +5,16 @@
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
 import { join, resolve, sep } from 'node:path';
-import { type DownloadOptions, tooLarge } from '../../remote/download.js';
-import { sourceErrors } from '../../remote/errors.js';
+import { type DownloadOptions, downloadTooLargeError } from '../../remote/download.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 import {
   type FileSource,
+  type FileSourceEntry,
+  type FileSourceListing,
+  type FileSourceLocation,
   type FolderSource,
+  formatFileSourceUri,
   type ListOptions,
-  type SourceEntry,
-  type SourceListing,
-  type SourcePlace,
-  sourceUri,
 } from './file-sources.js';
 
 /** Maximum number of directory entries scanned by one request. */
@@ -27,8 +27,12 @@ const CHUNK_BYTES = 256 * 1024;
  * Lists one page of the entries in a folder of a file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
  */
-export async function listFolder(location: SourcePlace<FolderSource>, options: ListOptions, scannedMax = SCANNED_MAX) {
-  const uri = sourceUri(location.source, location.path);
+export async function listFolder(
+  location: FileSourceLocation<FolderSource>,
+  options: ListOptions,
+  scannedMax = SCANNED_MAX,
+) {
+  const uri = formatFileSourceUri(location.source, location.path);
   const { root, real } = await resolveInside(location, 'folder');
   const query = options.query?.toLowerCase() ?? '';
   const found: string[] = [];
@@ -37,7 +41,7 @@ export async function listFolder(location: SourcePlace<FolderSource>, options: L
     const folders: string[] = [];
     for await (const entry of await opendir(folder)) {
       scanned += 1;
-      if (scanned > scannedMax) throw sourceErrors('too-many', { uri, max: scannedMax });
+      if (scanned > scannedMax) throw fileSourceErrors('too-many', { uri, max: scannedMax });
       const own = path === '' ? entry.name : `${path}/${entry.name}`;
       if (entry.isDirectory() && options.recursive && depth < DEPTH_MAX) folders.push(entry.name);
       if (entry.name.toLowerCase().includes(query) && (await isShown(root, join(folder, entry.name), entry))) {
@@ -51,23 +55,23 @@ export async function listFolder(location: SourcePlace<FolderSource>, options: L
   });
   found.sort();
   const page = found.slice(options.offset, options.offset + options.limit);
-  const entries: SourceEntry[] = [];
+  const entries: FileSourceEntry[] = [];
   for (let first = 0; first < page.length; first += STATS_AT_ONCE) {
     const batch = page.slice(first, first + STATS_AT_ONCE).map((path) => entryOf(root, path));
     entries.push(...(await Promise.all(batch)).flatMap((entry) => entry ?? []));
   }
-  return { entries, total: found.length } satisfies SourceListing;
+  return { entries, total: found.length } satisfies FileSourceListing;
 }
 
 /**
  * Returns the type, size and change time of a path in a folder file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`
  */
-export async function entryAt(location: SourcePlace<FolderSource>): Promise<SourceEntry> {
+export async function statFileSourcePath(location: FileSourceLocation<FolderSource>): Promise<FileSourceEntry> {
   const { root } = await resolveInside(location, 'file');
   const entry = await entryOf(root, location.path);
   if (entry === undefined)
-    throw sourceErrors('not-there', { uri: sourceUri(location.source, location.path), what: 'file' });
+    throw fileSourceErrors('not-there', { uri: formatFileSourceUri(location.source, location.path), what: 'file' });
   return entry;
 }
 
@@ -76,15 +80,15 @@ export async function entryAt(location: SourcePlace<FolderSource>): Promise<Sour
  * @throws `file-sources/not-there`, `file-sources/unreadable`, or a plain `Error` if the file is too large
  */
 export async function* readFromFolder(
-  location: SourcePlace<FolderSource>,
+  location: FileSourceLocation<FolderSource>,
   { bytesMax, signal, onSize, onProgress }: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   const { file, stat: opened } = await openInFolder(location);
   try {
-    if (opened.size > bytesMax) throw tooLarge(bytesMax);
+    if (opened.size > bytesMax) throw downloadTooLargeError(bytesMax);
     await onSize?.(opened.size);
     // Read only up to the size at opening, because a file that is still being written might never end.
-    for await (const chunk of bytesOf(file, sourceUri(location.source, location.path), {
+    for await (const chunk of readFileChunks(file, formatFileSourceUri(location.source, location.path), {
       start: 0,
       end: opened.size,
     })) {
@@ -102,9 +106,9 @@ export async function* readFromFolder(
  * @throws `file-sources/not-there`, `file-sources/unreadable`
  */
 export async function openInFolder(
-  location: SourcePlace<FolderSource>,
+  location: FileSourceLocation<FolderSource>,
 ): Promise<{ file: FileHandle; stat: Stats; real: string }> {
-  const uri = sourceUri(location.source, location.path);
+  const uri = formatFileSourceUri(location.source, location.path);
   const { real } = await resolveInside(location, 'file');
   // Without O_NONBLOCK, opening a named pipe that has no writer would block.
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
@@ -113,11 +117,11 @@ export async function openInFolder(
   });
   try {
     const opened = await file.stat();
-    if (!opened.isFile()) throw sourceErrors('not-there', { uri, what: 'file' });
+    if (!opened.isFile()) throw fileSourceErrors('not-there', { uri, what: 'file' });
     // Check again, because a parent folder may have been replaced by a symbolic link in the meantime.
     const again = await resolveInside(location, 'file');
     if (!isSame(opened, await lstat(again.real))) {
-      throw sourceErrors('unreadable', { uri, reason: 'it was replaced while being opened' });
+      throw fileSourceErrors('unreadable', { uri, reason: 'it was replaced while being opened' });
     }
     return { file, stat: opened, real };
   } catch (error) {
@@ -130,7 +134,7 @@ export async function openInFolder(
  * Streams bytes `start` to `end` (exclusive) of a file, yielding each chunk with its end offset.
  * @throws `file-sources/unreadable`
  */
-export async function* bytesOf(
+export async function* readFileChunks(
   file: FileHandle,
   uri: string,
   { start, end }: { start: number; end: number },
@@ -138,7 +142,7 @@ export async function* bytesOf(
   for (let at = start; at < end; ) {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - at));
     const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
-    if (bytesRead === 0) throw sourceErrors('unreadable', { uri, reason: 'it was truncated while being read' });
+    if (bytesRead === 0) throw fileSourceErrors('unreadable', { uri, reason: 'it was truncated while being read' });
     at += bytesRead;
     yield { bytes: chunk.subarray(0, bytesRead), end: at };
   }
@@ -148,13 +152,13 @@ export async function* bytesOf(
  * Rejects file sources that overlap the node's data folder, because they would expose users' private data.
  * @throws `file-sources/own-data`
  */
-export async function refuseOwnData(sources: readonly FileSource[], dataFolder: string): Promise<void> {
+export async function rejectDataFolderOverlap(sources: readonly FileSource[], dataFolder: string): Promise<void> {
   const own = await realOf(dataFolder);
   for (const source of sources) {
     if (!('folder' in source)) continue;
     const { id, folder } = source;
     const real = await realOf(folder);
-    if (isWithin(own, real) || isWithin(real, own)) throw sourceErrors('own-data', { id, folder });
+    if (isWithin(own, real) || isWithin(real, own)) throw fileSourceErrors('own-data', { id, folder });
   }
 }
 
@@ -163,10 +167,10 @@ async function realOf(folder: string): Promise<string> {
 }
 
 async function resolveInside(
-  { source, path }: SourcePlace<FolderSource>,
+  { source, path }: FileSourceLocation<FolderSource>,
   what: string,
 ): Promise<{ root: string; real: string }> {
-  const uri = sourceUri(source, path);
+  const uri = formatFileSourceUri(source, path);
   try {
     const root = await realpath(source.folder);
     const real = await realpath(join(root, path));
@@ -175,7 +179,7 @@ async function resolveInside(
     throw toSourceError(error, uri, what);
   }
   // Report a path outside the folder as missing, so that its existence is not revealed.
-  throw sourceErrors('not-there', { uri, what });
+  throw fileSourceErrors('not-there', { uri, what });
 }
 
 function isWithin(root: string, path: string): boolean {
@@ -189,7 +193,7 @@ async function isShown(root: string, path: string, entry: Dirent): Promise<boole
 }
 
 /** Returns the listing entry for a path, or undefined if the file or folder no longer exists. */
-async function entryOf(root: string, path: string): Promise<SourceEntry | undefined> {
+async function entryOf(root: string, path: string): Promise<FileSourceEntry | undefined> {
   const seen = await stat(join(root, path)).catch(() => undefined);
   if (!seen?.isFile() && !seen?.isDirectory()) return undefined;
   return { path, isFolder: seen.isDirectory(), size: seen.size, changedAt: seen.ctime };
@@ -207,10 +211,10 @@ function toSourceError(error: unknown, uri: string, what: string): unknown {
     case 'ELOOP':
     case 'ENAMETOOLONG':
     case 'ENXIO':
-      return sourceErrors('not-there', { uri, what }, { cause: error });
+      return fileSourceErrors('not-there', { uri, what }, { cause: error });
     case 'EACCES':
     case 'EPERM':
-      return sourceErrors(
+      return fileSourceErrors(
         'unreadable',
         { uri, reason: 'this node does not have permission to read it' },
         { cause: error },
@@ -218,7 +222,11 @@ function toSourceError(error: unknown, uri: string, what: string): unknown {
     case 'EIO':
     case 'ESTALE':
     case 'ETIMEDOUT':
-      return sourceErrors('unreadable', { uri, reason: 'the disk that stores it is not responding' }, { cause: error });
+      return fileSourceErrors(
+        'unreadable',
+        { uri, reason: 'the disk that stores it is not responding' },
+        { cause: error },
+      );
     default:
       return error;
   }

@@ -6,19 +6,25 @@ import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { getBareHostname } from '../../remote/allowed-hosts.js';
 import { type DownloadDeps, type DownloadOptions, download } from '../../remote/download.js';
-import { sourceErrors } from '../../remote/errors.js';
-import { hostOf } from '../../remote/reach.js';
-import { element, elements, parseXml, textOf, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 import {
+  childElement,
+  childElements,
+  elementText,
+  parseXml,
+  type XmlElement,
+} from '../../toolbox/wrapper/wrapper-xml.js';
+import {
+  type BucketFileSource,
+  type FileSourceEntry,
+  type FileSourceListing,
+  type FileSourceLocation,
+  formatFileSourceUri,
   type ListOptions,
-  type SourceEntry,
-  type SourceListing,
-  type SourcePlace,
-  type StoreSource,
-  sourceUri,
 } from './file-sources.js';
-import { encoded, signedHeaders } from './signature.js';
+import { encodeS3UriComponent, signS3Request } from './signature.js';
 
 /** Maximum number of pages fetched for one listing. Each page has up to 1,000 keys. */
 const PAGES_MAX = 20;
@@ -31,15 +37,15 @@ type Deps = DownloadDeps & { clock: Clock };
  * Lists one page of the entries under a path in a bucket.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
  */
-export async function listStore(
+export async function listBucket(
   deps: Deps,
-  { source, path }: SourcePlace<StoreSource>,
+  { source, path }: FileSourceLocation<BucketFileSource>,
   options: ListOptions,
-): Promise<SourceListing> {
+): Promise<FileSourceListing> {
   const location = { source, path };
   const found = await within(deps.clock, LIST_MS, undefined, (limit) => allEntries(deps, location, options, limit));
   if (found.length === 0 && path !== '') {
-    throw sourceErrors('not-there', { uri: sourceUri(source, path), what: 'folder' });
+    throw fileSourceErrors('not-there', { uri: formatFileSourceUri(source, path), what: 'folder' });
   }
   const search = options.query?.toLowerCase() ?? '';
   const fitting = found
@@ -56,23 +62,25 @@ export async function listStore(
 /** Fetches all pages of a bucket listing. */
 async function allEntries(
   deps: Deps,
-  { source, path }: SourcePlace<StoreSource>,
+  { source, path }: FileSourceLocation<BucketFileSource>,
   options: Pick<ListOptions, 'recursive'>,
   signal: AbortSignal,
-): Promise<SourceEntry[]> {
-  const uri = sourceUri(source, path);
+): Promise<FileSourceEntry[]> {
+  const uri = formatFileSourceUri(source, path);
   const own = keyOf(source, '');
   const prefix = path === '' ? own : `${keyOf(source, path)}/`;
-  const found = new Map<string, SourceEntry>();
+  const found = new Map<string, FileSourceEntry>();
   let after: string | undefined;
   for (let pages = 0; ; pages++) {
-    if (pages >= PAGES_MAX) throw sourceErrors('too-many', { uri, max: PAGES_MAX * 1000 });
+    if (pages >= PAGES_MAX) throw fileSourceErrors('too-many', { uri, max: PAGES_MAX * 1000 });
     const query = Object.entries({
       ...(after === undefined ? {} : { 'continuation-token': after }),
       ...(options.recursive ? {} : { delimiter: '/' }),
-      ...{ 'encoding-type': 'url', 'list-type': '2', prefix },
+      'encoding-type': 'url',
+      'list-type': '2',
+      prefix,
     });
-    const url = `${source.bucket}?${query.map(([name, value]) => `${name}=${encoded(value)}`).join('&')}`;
+    const url = `${source.bucket}?${query.map(([name, value]) => `${name}=${encodeS3UriComponent(value)}`).join('&')}`;
     let response: XmlElement;
     try {
       const chunks: Buffer[] = [];
@@ -80,11 +88,11 @@ async function allEntries(
         chunks.push(chunk);
       response = parseXml(Buffer.concat(chunks), 'the bucket listing');
     } catch (error) {
-      throw sourceErrors('unreadable', { uri, reason: describeError(error).replace(/\.$/, '') }, { cause: error });
+      throw fileSourceErrors('unreadable', { uri, reason: describeError(error).replace(/\.$/, '') }, { cause: error });
     }
     for (const entry of entriesOf(response, own)) if (entry.path !== path) found.set(entry.path, entry);
-    after = textOf(element(response, 'NextContinuationToken'));
-    if (textOf(element(response, 'IsTruncated')) !== 'true' || after === '') return [...found.values()];
+    after = elementText(childElement(response, 'NextContinuationToken'));
+    if (elementText(childElement(response, 'IsTruncated')) !== 'true' || after === '') return [...found.values()];
   }
 }
 
@@ -92,18 +100,18 @@ async function allEntries(
  * Streams an object from a bucket.
  * @throws The plain `Error`s of `download`
  */
-export function readFromStore(
+export function readFromBucket(
   deps: DownloadDeps,
-  { source, path }: SourcePlace<StoreSource>,
+  { source, path }: FileSourceLocation<BucketFileSource>,
   options: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  const url = `${source.bucket}/${keyOf(source, path).split('/').map(encoded).join('/')}`;
+  const url = `${source.bucket}/${keyOf(source, path).split('/').map(encodeS3UriComponent).join('/')}`;
   return downloadSigned(deps, source, url, options);
 }
 
 async function* downloadSigned(
   deps: DownloadDeps,
-  source: StoreSource,
+  source: BucketFileSource,
   url: string,
   options: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
@@ -114,28 +122,36 @@ async function* downloadSigned(
     throw new Error('This node cannot read the access key and secret for the bucket.');
   const { clock } = deps;
   const sign = (target: URL) =>
-    id && secret ? signedHeaders(target, { id, secret }, source.region, new Date(clock.now())) : {};
+    id && secret ? signS3Request(target, { id, secret }, source.region, new Date(clock.now())) : {};
   // The administrator configured this host, so it may be on a private network.
-  yield* download(deps, { url }, { ...options, privateHosts: [hostOf(new URL(url))], sign, keepsGzip: true });
+  yield* download(deps, { url }, { ...options, privateHosts: [getBareHostname(new URL(url))], sign, keepsGzip: true });
 }
 
-function keyOf({ prefix }: StoreSource, path: string): string {
+function keyOf({ prefix }: BucketFileSource, path: string): string {
   return prefix + path;
 }
 
-function entriesOf(response: XmlElement, own: string): SourceEntry[] {
-  const nameIn = (one: XmlElement, name: string) => decodeURIComponent(textOf(element(one, name)).replace(/\+/g, ' '));
-  const folders = elements(response, 'CommonPrefixes').map((one) => ({
-    ...{ path: nameIn(one, 'Prefix').slice(own.length).replace(/\/$/, ''), isFolder: true },
-    ...{ size: 0, changedAt: new Date(0) },
+function entriesOf(response: XmlElement, own: string): FileSourceEntry[] {
+  const nameIn = (one: XmlElement, name: string) =>
+    decodeURIComponent(elementText(childElement(one, name)).replace(/\+/g, ' '));
+  const folders = childElements(response, 'CommonPrefixes').map((one) => ({
+    path: nameIn(one, 'Prefix').slice(own.length).replace(/\/$/, ''),
+    isFolder: true,
+    size: 0,
+    changedAt: new Date(0),
   }));
-  const files = elements(response, 'Contents').flatMap((one) => {
+  const files = childElements(response, 'Contents').flatMap((one) => {
     const key = nameIn(one, 'Key');
-    const changedAt = new Date(textOf(element(one, 'LastModified')));
+    const changedAt = new Date(elementText(childElement(one, 'LastModified')));
     // Some S3 clients create an empty object to represent a folder.
     if (key.endsWith('/') || Number.isNaN(changedAt.getTime())) return [];
     return [
-      { path: key.slice(own.length), isFolder: false, size: Number(textOf(element(one, 'Size'))) || 0, changedAt },
+      {
+        path: key.slice(own.length),
+        isFolder: false,
+        size: Number(elementText(childElement(one, 'Size'))) || 0,
+        changedAt,
+      },
     ];
   });
   return [...folders, ...files].filter(({ path }) => path !== '');

@@ -1,38 +1,44 @@
 /** Lists and reads file sources of either type: folder or bucket. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { DownloadDeps, DownloadOptions } from '../../remote/download.js';
-import type { FolderSource, ListOptions, SourceListing, SourcePlace, StoreSource } from './file-sources.js';
+import type {
+  BucketFileSource,
+  FileSourceListing,
+  FileSourceLocation,
+  FolderSource,
+  ListOptions,
+} from './file-sources.js';
 import { listFolder, readFromFolder } from './source-folder.js';
-import { listStore, readFromStore } from './source-store.js';
+import { listBucket, readFromBucket } from './source-store.js';
 
 /**
  * Lists one page of the entries under a path in a file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
  */
-export function listSource(
+export function listFileSource(
   deps: { clock: Clock },
-  location: SourcePlace,
+  location: FileSourceLocation,
   options: ListOptions,
-): Promise<SourceListing> {
+): Promise<FileSourceListing> {
   return isFolder(location)
     ? listFolder(location, options)
-    : listStore(deps, location as SourcePlace<StoreSource>, options);
+    : listBucket(deps, location as FileSourceLocation<BucketFileSource>, options);
 }
 
 /**
  * Streams a file from a file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, and the plain `Error`s of `download`
  */
-export function readSource(
+export function readFromFileSource(
   deps: DownloadDeps,
-  location: SourcePlace,
+  location: FileSourceLocation,
   options: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   return isFolder(location)
     ? readFromFolder(location, options)
-    : readFromStore(deps, location as SourcePlace<StoreSource>, options);
+    : readFromBucket(deps, location as FileSourceLocation<BucketFileSource>, options);
 }
 
-function isFolder(location: SourcePlace): location is SourcePlace<FolderSource> {
+function isFolder(location: FileSourceLocation): location is FileSourceLocation<FolderSource> {
   return 'folder' in location.source;
 }

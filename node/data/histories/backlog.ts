@@ -2,24 +2,24 @@
  * Tracks the records that changed since an index was last updated. They are processed when the index is read:
  * synchronously, or in batches that yield to the event loop if the reader can wait.
  */
-import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 
 /** Number of records processed per event-loop turn. Loading this many items with their jobs takes about 5 ms. */
-export const RECORDS_PER_TURN = 64;
+export const INDEX_RECORDS_PER_BATCH = 64;
 
-export interface Changed {
+export interface ChangedRecordSet {
   ids: Set<string>;
   /** Updates the index for one changed record. */
   look(id: string): void;
 }
 
-export class Backlog {
+export class IndexBacklog {
   /** The catch-up in progress. All callers share it, so each event-loop turn processes only one batch. */
   private working: Promise<void> | undefined;
 
   /** `finish` runs after each round of batched processing; each value that it yields gives up the event loop. */
   constructor(
-    private readonly changed: readonly Changed[],
+    private readonly changed: readonly ChangedRecordSet[],
     private readonly finish: () => Iterable<void> = () => [],
   ) {}
 
@@ -35,7 +35,7 @@ export class Backlog {
    * Processes the backlog in batches until at most one batch remains, or records change faster than they are processed.
    */
   shorten(): Promise<void> {
-    if (this.size <= RECORDS_PER_TURN) return this.working ?? Promise.resolve();
+    if (this.size <= INDEX_RECORDS_PER_BATCH) return this.working ?? Promise.resolve();
     this.working ??= this.processInBatches().finally(() => {
       this.working = undefined;
     });
@@ -45,13 +45,13 @@ export class Backlog {
   /** Processes the backlog in rounds. Stops when a round does not shrink it, so that writers cannot starve a reader. */
   private async processInBatches(): Promise<void> {
     let before = Number.POSITIVE_INFINITY;
-    while (this.size > RECORDS_PER_TURN && this.size < before) {
+    while (this.size > INDEX_RECORDS_PER_BATCH && this.size < before) {
       before = this.size;
-      for (let left = before; left > 0 && this.size > 0; left -= RECORDS_PER_TURN) {
-        await nextTurn();
-        this.work(RECORDS_PER_TURN);
+      for (let left = before; left > 0 && this.size > 0; left -= INDEX_RECORDS_PER_BATCH) {
+        await yieldToEventLoop();
+        this.work(INDEX_RECORDS_PER_BATCH);
       }
-      for (const _ of this.finish()) await nextTurn();
+      for (const _ of this.finish()) await yieldToEventLoop();
     }
   }
 
@@ -69,11 +69,11 @@ export class Backlog {
 }
 
 /** Processes several backlogs, yielding between them, because many short ones would block as much as a long one. */
-export async function clearInTurns(backlogs: Iterable<Backlog>): Promise<void> {
+export async function processIndexBacklogs(backlogs: Iterable<IndexBacklog>): Promise<void> {
   let done = 0;
   for (const backlog of backlogs) {
-    if (done >= RECORDS_PER_TURN) {
-      await nextTurn();
+    if (done >= INDEX_RECORDS_PER_BATCH) {
+      await yieldToEventLoop();
       done = 0;
     }
     await backlog.shorten();

@@ -4,32 +4,32 @@
  * client's tool request, or else of their first job.
  */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { datasetsIn, jobsMaking } from '../collections/places.js';
-import type { CollectionFacts, ItemFacts } from '../datasets/facts.js';
-import { isUpload } from '../datasets/job-state.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { getProducingJobIds, iterateCollectionDatasets } from '../collections/traversal.js';
+import type { CollectionInfo, HistoryItemInfo } from '../datasets/item-info.js';
+import { isUploadJob } from '../datasets/job-state.js';
 
-export interface NodeRef {
+export interface GraphNodeRef {
   src: 'hda' | 'hdca' | 'tool_request';
   id: string;
 }
 
-export type GraphNode = { ref: NodeRef } & ({ item: ItemFacts } | { job: JobRecord });
+export type GraphNode = { ref: GraphNodeRef } & ({ item: HistoryItemInfo } | { job: JobRecord });
 
 export interface GraphEdge {
-  source: NodeRef;
-  target: NodeRef;
+  source: GraphNodeRef;
+  target: GraphNodeRef;
   type: 'dataset_input' | 'dataset_output' | 'collection_input' | 'collection_output';
 }
 
-export interface GraphWish {
+export interface HistoryGraphOptions {
   limit: number;
   includeDeleted: boolean;
-  maySee(item: ItemFacts): boolean;
+  maySee(item: HistoryItemInfo): boolean;
   /** Item on which to centre the selection, instead of selecting the newest items. */
-  around?: NodeRef | undefined;
+  around?: GraphNodeRef | undefined;
   /** Restricts the graph to the nodes connected to this node. */
-  seed?: (NodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
+  seed?: (GraphNodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
 }
 
 export interface HistoryGraph {
@@ -41,22 +41,24 @@ export interface HistoryGraph {
 }
 
 /** Builds the provenance graph of a history. `items` must contain all items of the history. */
-export async function historyGraph(
+export async function buildHistoryGraph(
   view: AccountView,
-  items: readonly ItemFacts[],
-  options: GraphWish,
+  items: readonly HistoryItemInfo[],
+  options: HistoryGraphOptions,
 ): Promise<HistoryGraph> {
-  const slices = new Slices('building a history graph');
-  const shown = new Map<string, ItemFacts>();
+  const slices = new EventLoopYielder('building a history graph');
+  const shown = new Map<string, HistoryItemInfo>();
   await slices.each(items, (item) => {
     if ((options.includeDeleted || !item.deleted) && options.maySee(item)) shown.set(item.id, item);
   });
-  const lists = [...shown.values()].filter((item): item is CollectionFacts => item.kind === 'collection');
-  const listsOf = new Map<string, CollectionFacts[]>();
+  const lists = [...shown.values()].filter((item): item is CollectionInfo => item.kind === 'collection');
+  const listsOf = new Map<string, CollectionInfo[]>();
   for (const list of lists) {
-    await slices.each(datasetsIn(view, list.record), ({ id }) => listsOf.set(id, [...(listsOf.get(id) ?? []), list]));
+    await slices.each(iterateCollectionDatasets(view, list.record), ({ id }) =>
+      listsOf.set(id, [...(listsOf.get(id) ?? []), list]),
+    );
   }
-  const isTop = (item: ItemFacts) => item.visible || item.kind === 'collection' || !listsOf.has(item.id);
+  const isTop = (item: HistoryItemInfo) => item.visible || item.kind === 'collection' || !listsOf.has(item.id);
   const { chosen, isCapped } = await selectGraphItems([...shown.values()].filter(isTop), options, slices);
 
   const requests = new Map<string, string>();
@@ -72,8 +74,8 @@ export async function historyGraph(
     const jobs = getProducingJobs(view, item);
     if (slices.isDue(1 + jobs.length)) await slices.pause();
     const [first] = jobs;
-    if (first === undefined || isUpload(first)) continue;
-    const run: NodeRef = { src: 'tool_request', id: requests.get(first.id) ?? first.id };
+    if (first === undefined || isUploadJob(first)) continue;
+    const run: GraphNodeRef = { src: 'tool_request', id: requests.get(first.id) ?? first.id };
     add({ ref: run, job: first });
     connect({
       source: run,
@@ -101,33 +103,37 @@ export async function historyGraph(
 }
 
 /** Selects the newest items, or those whose hids are closest to that of the item `around`. */
-async function selectGraphItems(items: readonly ItemFacts[], { limit, around }: GraphWish, slices: Slices) {
+async function selectGraphItems(
+  items: readonly HistoryItemInfo[],
+  { limit, around }: HistoryGraphOptions,
+  slices: EventLoopYielder,
+) {
   const centre = around && items.find((item) => item.id === around.id && refOf(item).src === around.src);
-  const distance = (item: ItemFacts) => (centre ? Math.abs(item.hid - centre.hid) : -item.hid);
+  const distance = (item: HistoryItemInfo) => (centre ? Math.abs(item.hid - centre.hid) : -item.hid);
   const ordered = await slices.sorted(items, (a, b) => distance(a) - distance(b) || (a.id < b.id ? 1 : -1));
   return { chosen: ordered.slice(0, limit), isCapped: ordered.length > limit };
 }
 
 /** Returns the jobs of the tool run that produced the item, sorted by id. */
-function getProducingJobs(view: AccountView, item: ItemFacts): JobRecord[] {
+function getProducingJobs(view: AccountView, item: HistoryItemInfo): JobRecord[] {
   // A copy is not an output of the job that produced its original.
   if (item.kind === 'dataset')
     return item.job && (item.record.copiedFrom === undefined || item.job.outputs[item.record.output ?? ''] === item.id)
       ? [item.job]
       : [];
-  return [...jobsMaking(view, item.record)].sort().flatMap((id) => view.get('job', id) ?? []);
+  return [...getProducingJobIds(view, item.record)].sort().flatMap((id) => view.get('job', id) ?? []);
 }
 
 /** Returns the ids of a run's input items. A collection replaces its elements if all were used or they are hidden. */
 function inputsOf(
   view: AccountView,
   jobs: readonly JobRecord[],
-  listsOf: ReadonlyMap<string, readonly CollectionFacts[]>,
+  listsOf: ReadonlyMap<string, readonly CollectionInfo[]>,
 ): Set<string> {
   const read = new Set(jobs.flatMap(({ inputs }) => Object.values(inputs).flatMap((refs) => refs.map(({ id }) => id))));
-  const whole = new Map<CollectionFacts, boolean>();
-  const isWhole = (list: CollectionFacts) => {
-    const known = whole.get(list) ?? [...datasetsIn(view, list.record)].every(({ id }) => read.has(id));
+  const whole = new Map<CollectionInfo, boolean>();
+  const isWhole = (list: CollectionInfo) => {
+    const known = whole.get(list) ?? [...iterateCollectionDatasets(view, list.record)].every(({ id }) => read.has(id));
     whole.set(list, known);
     return known;
   };
@@ -140,9 +146,10 @@ function inputsOf(
   );
 }
 
-function reachedFrom(seed: NonNullable<GraphWish['seed']>, edges: readonly GraphEdge[]): Set<string> {
+function reachedFrom(seed: NonNullable<HistoryGraphOptions['seed']>, edges: readonly GraphEdge[]): Set<string> {
   const next = new Map<string, string[]>();
-  const join = (from: NodeRef, to: NodeRef) => next.set(keyOf(from), [...(next.get(keyOf(from)) ?? []), keyOf(to)]);
+  const join = (from: GraphNodeRef, to: GraphNodeRef) =>
+    next.set(keyOf(from), [...(next.get(keyOf(from)) ?? []), keyOf(to)]);
   for (const { source, target } of edges) {
     if (seed.direction !== 'backward') join(source, target);
     if (seed.direction !== 'forward') join(target, source);
@@ -156,10 +163,10 @@ function reachedFrom(seed: NonNullable<GraphWish['seed']>, edges: readonly Graph
   return reached;
 }
 
-function refOf(item: ItemFacts): NodeRef {
+function refOf(item: HistoryItemInfo): GraphNodeRef {
   return { src: item.kind === 'dataset' ? 'hda' : 'hdca', id: item.id };
 }
 
-function keyOf({ src, id }: NodeRef): string {
+function keyOf({ src, id }: GraphNodeRef): string {
   return `${src} ${id}`;
 }

@@ -5,31 +5,31 @@
  */
 
 import type { EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type ChangeWriter, writerOf } from '../bulk/changes.js';
-import type { JobActivity } from '../datasets/facts.js';
+import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import type { JobActivity } from '../datasets/item-info.js';
 import { HistoryExports } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
-import type { Community, Reader } from '../sharing/access.js';
-import type { LibrariesElsewhere } from '../sharing/copy-restrictions.js';
+import type { AccessRequester, NodeAccessPolicy } from '../sharing/access.js';
+import type { RemoteLibraries } from '../sharing/copy-restrictions.js';
 import { ItemAccess } from '../sharing/item-access.js';
-import { type AtOtherHomes, type OwnedHistory, Owners } from '../sharing/owners.js';
-import { withDefaultAccess } from '../sharing/restrictions.js';
-import { ShownThings } from '../sharing/shareables.js';
+import { type OwnedHistory, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
+import { applyDefaultAccess } from '../sharing/restrictions.js';
+import { ShareableItems } from '../sharing/shareables.js';
 import { Sharing } from '../sharing/sharing.js';
+import { refreshHistoryIndexes } from './account-indexes.js';
 import { historyErrors } from './errors.js';
-import { itemCopies } from './item-copies.js';
-import { own, requireMutable } from './mutable.js';
-import { historyDeletion } from './purge.js';
-import { asksForSize, type HistoryQuery, selectHistories } from './selection.js';
-import { type HistoryStats, historyChangedAt, historyStats } from './stats.js';
-import { catchUp } from './tallies.js';
+import { generateItemCopySteps } from './item-copies.js';
+import { requireMutable, requireOwnHistory } from './mutable.js';
+import { generateHistoryDeletion } from './purge.js';
+import { type HistoryQuery, isQueryBySize, selectHistories } from './selection.js';
+import { computeHistoryStats, getHistoryUpdateTime, type HistoryStats } from './stats.js';
 
 export interface IdSource {
-  /** Returns a new entity id; see docs/PROTOCOL.md. */
+  /** Returns a new entity id; see docs/design/protocol/README.md. */
   next(): string;
 }
 
@@ -40,12 +40,12 @@ export interface HistoriesDeps {
   clock: Clock;
   activity: JobActivity;
   /** Roles and access policy. By default, users have only their private roles and anonymous users are allowed. */
-  community?: Community;
+  community?: NodeAccessPolicy;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => AtOtherHomes;
-  elsewhere?: () => LibrariesElsewhere;
+  otherHomes?: () => RemoteAccounts;
+  elsewhere?: () => RemoteLibraries;
 }
 
 export type { HistoryQuery };
@@ -59,15 +59,15 @@ export class Histories {
   readonly items: ItemAccess;
   readonly imports: HistoryImports;
   readonly exports: HistoryExports;
-  private readonly shareables: ShownThings<'history'>;
-  private readonly community: Community;
+  private readonly shareables: ShareableItems<'history'>;
+  private readonly community: NodeAccessPolicy;
 
   constructor(private readonly deps: HistoriesDeps) {
     this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
-    this.items = new ItemAccess(new Owners(deps), this.community);
+    this.items = new ItemAccess(new OwnerLookup(deps), this.community);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExports(deps);
-    this.shareables = new ShownThings({ ...deps, community: this.community }, 'history', {
+    this.shareables = new ShareableItems({ ...deps, community: this.community }, 'history', {
       notFound: (id) => historyErrors('not-found', { id }),
       notAccessible: () => historyErrors('not-accessible'),
       notOwner: () => historyErrors('not-owner'),
@@ -84,7 +84,7 @@ export class Histories {
       // The first history of an account is its current one.
       ...(this.pickCurrent(now) === undefined ? [currentDraft(account, id)] : []),
     ]);
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   /** Creates a history and makes it the account's current history. */
@@ -94,19 +94,19 @@ export class Histories {
       this.creation(now, id, { name: DEFAULT_NAME }),
       currentDraft(account, id),
     ]);
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   async update(account: string, id: string, change: HistoryChange): Promise<HistoryRecord> {
     const { view } = await this.deps.log.append(account, (now) => {
-      const record = own(now, id);
+      const record = requireOwnHistory(now, id);
       if (change.archived !== false) requireMutable(record);
       const { published, importable, slug, ...others } = change;
       const fields = this.shareables.fields(now, record, record.name, { published, importable, slug });
       for (const [field, value] of Object.entries(others)) if (value !== undefined) fields[field] = value;
       return Object.keys(fields).length === 0 ? [] : [{ type: 'history.updated', payload: { ...fields, id } }];
     });
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   /**
@@ -138,16 +138,16 @@ export class Histories {
   /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
   async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
     const write = () =>
-      writerOf(this.deps).write(account, {
+      getChangeWriter(this.deps).write(account, {
         name: 'deleting histories',
         *steps(now) {
-          for (const id of new Set(ids)) yield* historyDeletion(now, own(now, id), purge);
+          for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
         },
       });
     const view = await write();
     // Purge again, because a job may have added datasets to a history while the first pass was being written.
     if (purge) await write();
-    return ids.map((id) => own(view, id));
+    return ids.map((id) => requireOwnHistory(view, id));
   }
 
   undeleteAll(account: string, ids: readonly string[]): Promise<HistoryRecord[]> {
@@ -165,7 +165,7 @@ export class Histories {
     await this.deps.log.append(account, (now) => {
       const record = now.get(kind, id);
       const history = record && 'history' in record ? record.history : id;
-      requireMutable(own(now, history));
+      requireMutable(requireOwnHistory(now, history));
       tags = change(record?.tags ?? []);
       return [{ type: `${kind}.updated`, payload: { id, tags } }];
     });
@@ -179,7 +179,7 @@ export class Histories {
   async copy(
     account: string,
     source: OwnedHistory,
-    options: { name?: string | undefined; includeDeleted: boolean; reader?: Reader },
+    options: { name?: string | undefined; includeDeleted: boolean; reader?: AccessRequester },
   ): Promise<HistoryRecord> {
     const id = this.deps.ids.next();
     const { name: old, annotation, tags, genomeBuild } = source.record;
@@ -191,21 +191,25 @@ export class Histories {
         ...(genomeBuild ? { genomeBuild } : {}),
       });
     const reader = options.reader ?? { view: await this.deps.log.view(account), admin: false };
-    const copies = itemCopies(source, {
+    const copies = generateItemCopySteps(source, {
       mayRead: this.items.readableBy(reader, source.view),
-      ...{ account, history: id, includeDeleted: options.includeDeleted, community: this.community },
-      ...{ at: this.deps.clock.now(), nextId: () => this.deps.ids.next() },
+      account,
+      history: id,
+      includeDeleted: options.includeDeleted,
+      community: this.community,
+      at: this.deps.clock.now(),
+      nextId: () => this.deps.ids.next(),
     });
-    const view = await writerOf(this.deps).write(account, {
+    const view = await getChangeWriter(this.deps).write(account, {
       name: 'copying a history',
       makes: { kind: 'history', id },
       *steps(now) {
         yield creation(now);
         const roles = now.get('account', account)?.newAccess;
-        for (const step of copies) yield step && withDefaultAccess(step, roles);
+        for (const step of copies) yield step && applyDefaultAccess(step, roles);
       },
     });
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   /** Returns the user's current history, creating one if there is none. Concurrent calls create only one. */
@@ -218,7 +222,7 @@ export class Histories {
         ? [this.creation(now, id, { name: DEFAULT_NAME }), currentDraft(account, id)]
         : [],
     );
-    return this.pickCurrent(view) ?? own(view, id);
+    return this.pickCurrent(view) ?? requireOwnHistory(view, id);
   }
 
   /** Returns the account's current history, falling back to the most recently changed one. */
@@ -231,11 +235,11 @@ export class Histories {
 
   async setCurrent(account: string, id: string): Promise<HistoryRecord> {
     const { view } = await this.deps.log.append(account, (now) => {
-      const record = own(now, id);
+      const record = requireOwnHistory(now, id);
       if (record.purged) throw historyErrors('purged', { name: record.name });
       return [currentDraft(account, id)];
     });
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   /** Returns the most recently changed history that is not deleted. */
@@ -255,7 +259,7 @@ export class Histories {
    * @throws `histories/not-found`
    */
   own(view: AccountView, id: string): HistoryRecord {
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   /**
@@ -274,22 +278,22 @@ export class Histories {
    * Returns a history if the caller may read it: owned, shared or public, or any history for an administrator.
    * @throws `histories/not-found`, `histories/not-accessible`
    */
-  readable(reader: Reader, id: string): Promise<OwnedHistory> {
+  readable(reader: AccessRequester, id: string): Promise<OwnedHistory> {
     return this.shareables.readable(reader, id);
   }
 
   /** Finds a history by its owner's public name and its slug. Undefined if there is none that the reader may see. */
-  byLink(reader: Reader, username: string, slug: string): Promise<OwnedHistory | undefined> {
+  byLink(reader: AccessRequester, username: string, slug: string): Promise<OwnedHistory | undefined> {
     return this.shareables.byLink(reader, username, slug);
   }
 
   /** Returns the view of the account that contains a dataset; see `ItemAccess.holderOf`. */
-  holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
+  holderOf(reader: AccessRequester, dataset: string): Promise<AccountView | undefined> {
     return this.items.holderOf(reader, dataset);
   }
 
   /** Returns a history for modification. Throws unless the reader owns it. */
-  changeable(reader: Reader, id: string): Promise<HistoryRecord> {
+  changeable(reader: AccessRequester, id: string): Promise<HistoryRecord> {
     return this.shareables.changeable(reader, id);
   }
 
@@ -299,7 +303,10 @@ export class Histories {
     return { histories: histories.map(({ record }) => record), total };
   }
 
-  async published(query: HistoryQuery, reader?: Reader): Promise<{ histories: OwnedHistory[]; total: number }> {
+  async published(
+    query: HistoryQuery,
+    reader?: AccessRequester,
+  ): Promise<{ histories: OwnedHistory[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.published(reader), query);
   }
 
@@ -328,11 +335,11 @@ export class Histories {
   }
 
   catchUpAll(owned: readonly Pick<OwnedHistory, 'view' | 'record'>[]): Promise<void> {
-    return catchUp(owned, this.deps.activity);
+    return refreshHistoryIndexes(owned, this.deps.activity);
   }
 
   stats(view: AccountView, record: HistoryRecord): HistoryStats {
-    const stats = historyStats(view, record, this.deps.activity);
+    const stats = computeHistoryStats(view, record, this.deps.activity);
     // Register the reported time, so that a client polling with it sees every later change. Assign in place, because
     // copying the stats would evaluate their `ids` getter.
     stats.updatedAt = this.deps.log.times.tell(stats.updatedAt);
@@ -341,7 +348,7 @@ export class Histories {
 
   /** Returns the time of the last change to the history or any of its items, in milliseconds. */
   changedAt(view: AccountView, record: HistoryRecord): number {
-    return historyChangedAt(view, record, this.deps.activity);
+    return getHistoryUpdateTime(view, record, this.deps.activity);
   }
 
   /** Whether a poll's timestamp is later than every change time on this node, which implies a wrong clock. */
@@ -350,7 +357,7 @@ export class Histories {
   }
 
   private async refreshAndSelect(owned: readonly OwnedHistory[], query: HistoryQuery) {
-    if (asksForSize(query)) await this.catchUpAll(owned);
+    if (isQueryBySize(query)) await this.catchUpAll(owned);
     return this.select(owned, query);
   }
 
@@ -358,7 +365,7 @@ export class Histories {
     return selectHistories(owned, query, this.deps.activity);
   }
 
-  private creation(view: AccountView, id: string, fields: HistoryChange & { name: string }): Draft {
+  private creation(view: AccountView, id: string, fields: HistoryChange & { name: string }): DraftEntry {
     const payload: JsonObject = { id, createdAt: this.deps.clock.now(), name: fields.name };
     const newAccess = view.get('account', view.account)?.newAccess;
     if (newAccess !== undefined) payload.newAccess = [...newAccess];
@@ -369,26 +376,26 @@ export class Histories {
   private async changeEach(
     account: string,
     ids: readonly string[],
-    drafts: (record: HistoryRecord, now: AccountView) => Draft[],
+    drafts: (record: HistoryRecord, now: AccountView) => DraftEntry[],
   ): Promise<HistoryRecord[]> {
     const { view } = await this.deps.log.append(account, (now) =>
-      [...new Set(ids)].flatMap((id) => drafts(own(now, id), now)),
+      [...new Set(ids)].flatMap((id) => drafts(requireOwnHistory(now, id), now)),
     );
-    return ids.map((id) => own(view, id));
+    return ids.map((id) => requireOwnHistory(view, id));
   }
 
   /** @deprecated Kept for programs written against 0.1.0. Use `retag`. */
   async addTags(account: string, id: string, tags: readonly string[]): Promise<HistoryRecord> {
     await this.retag(account, 'history', id, (before) => [...new Set([...before, ...tags])]);
-    return own(await this.deps.log.view(account), id);
+    return requireOwnHistory(await this.deps.log.view(account), id);
   }
 }
 
-function currentDraft(account: string, history: string): Draft {
+function currentDraft(account: string, history: string): DraftEntry {
   return { type: 'account.updated', payload: { id: account, currentHistory: history } };
 }
 
-function undeletion(record: HistoryRecord): Draft[] {
+function undeletion(record: HistoryRecord): DraftEntry[] {
   if (record.purged) throw historyErrors('purged', { name: record.name });
   return record.deleted ? [{ type: 'history.updated', payload: { id: record.id, deleted: false } }] : [];
 }

@@ -3,29 +3,33 @@
  * account, the job of an unfinished one. No side effects except allocating ids.
  */
 
-import { type DatasetRecord, hidOf } from '../../../protocol/account/records.js';
-import type { Step } from '../bulk/plan.js';
-import { creationDrafts, levelOf, levelSteps } from '../collections/collection-drafts.js';
-import { datasetsIn, missingRows } from '../collections/places.js';
-import { withFileDrafts } from '../datasets/content-files.js';
-import { copyDraft } from '../datasets/copies.js';
-import { JobLinks } from '../provenance/job-links.js';
-import type { MayRead } from '../provenance/lineage.js';
-import { type Community, hasAccess } from '../sharing/access.js';
+import { type DatasetRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
+import type { BulkStep } from '../bulk/plan.js';
+import {
+  buildNewCollectionDrafts,
+  generateElementTreeDrafts,
+  mapCollectionDatasets,
+} from '../collections/collection-drafts.js';
+import { countMissingSheetRows, iterateCollectionDatasets } from '../collections/traversal.js';
+import { splitLongFileLists } from '../datasets/content-files.js';
+import { buildDatasetCopyDraft } from '../datasets/copies.js';
+import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { hasAllRequiredRoles, type NodeAccessPolicy } from '../sharing/access.js';
 import type { OwnedHistory } from '../sharing/owners.js';
 import { historyErrors } from './errors.js';
-import { itemsIn } from './item-walk.js';
+import { iterateHistoryRecords } from './item-walk.js';
 
 /** Maximum number of datasets in one history copy. */
 const ITEMS_MAX = 10_000;
 
-export interface CopiedTo {
+export interface HistoryCopyTarget {
   account: string;
   history: string;
   includeDeleted: boolean;
-  community: Community;
+  community: NodeAccessPolicy;
   /** Checks which source records the copying user may read; see `CopyTarget`. */
-  mayRead?: MayRead | undefined;
+  mayRead?: ReadPermissionCheck | undefined;
   at: number;
   nextId(): string;
 }
@@ -34,12 +38,12 @@ export interface CopiedTo {
  * Generates the steps that copy a history's datasets, collections and jobs.
  * @throws `histories/too-large`
  */
-export function* itemCopies(
+export function* generateItemCopySteps(
   source: OwnedHistory,
-  { account, history, includeDeleted, community, mayRead, at, nextId }: CopiedTo,
-): Iterable<Step | undefined> {
+  { account, history, includeDeleted, community, mayRead, at, nextId }: HistoryCopyTarget,
+): Iterable<BulkStep | undefined> {
   const sharesJob = source.account === account;
-  const links = new JobLinks(source.view, { account, history, mayRead });
+  const links = new CopyProvenanceLinker(source.view, { account, history, mayRead });
   const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;
   const wanted: DatasetRecord[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {
@@ -47,35 +51,35 @@ export function* itemCopies(
     if (dataset === undefined || dataset.purged) continue;
     if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) continue;
     // Skip restricted datasets, because a copy would give permanent access to their content.
-    if (sharesJob || hasAccess(account, source.view, dataset, community)) wanted.push(dataset);
+    if (sharesJob || hasAllRequiredRoles(account, source.view, dataset, community)) wanted.push(dataset);
     if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
   }
-  wanted.sort((a, b) => hidOf(a) - hidOf(b));
+  wanted.sort((a, b) => getHistoryItemNumber(a) - getHistoryItemNumber(b));
   const copies = new Map<string, string>();
   let nextHid = source.view.nextHid(source.record.id);
   for (const dataset of wanted) {
-    const copy = copyDraft(source.view, dataset, {
+    const copy = buildDatasetCopyDraft(source.view, dataset, {
       id: nextId(),
       history,
-      hid: isInOtherHistory(dataset) ? nextHid++ : hidOf(dataset),
+      hid: isInOtherHistory(dataset) ? nextHid++ : getHistoryItemNumber(dataset),
       at,
       sharesJob,
     });
     if (copy === undefined) continue;
     copies.set(dataset.id, String(copy.payload.id));
     if (isInOtherHistory(dataset)) copy.payload.visible = false;
-    yield* withFileDrafts([links.dataset(dataset, copy)]);
+    yield* splitLongFileLists([links.dataset(dataset, copy)]);
   }
-  for (const collection of itemsIn(source.view, source.record.id, 'collection')) {
+  for (const collection of iterateHistoryRecords(source.view, source.record.id, 'collection')) {
     yield;
     if (collection.deleted && !includeDeleted) continue;
-    const level = levelOf(source.view, collection, (dataset) => copies.get(dataset));
-    if (level === undefined || missingRows(collection) > 0) continue;
+    const level = mapCollectionDatasets(source.view, collection, (dataset) => copies.get(dataset));
+    if (level === undefined || countMissingSheetRows(collection) > 0) continue;
     const { name, collectionType } = collection;
     const copy = nextId();
-    const base = { history, hid: hidOf(collection), createdAt: at, collectionType };
+    const base = { history, hid: getHistoryItemNumber(collection), createdAt: at, collectionType };
     const linked = links.collection(collection, copy, level);
-    yield* creationDrafts({
+    yield* buildNewCollectionDrafts({
       ...base,
       ...linked.fields,
       id: copy,
@@ -85,7 +89,7 @@ export function* itemCopies(
       ...(collection.sheet ? { sheet: collection.sheet } : {}),
       ...(collection.visible === undefined ? {} : { visible: collection.visible }),
     });
-    yield* levelSteps(copy, linked.level, base);
+    yield* generateElementTreeDrafts(copy, linked.level, base);
   }
   yield* links.jobDrafts();
 }
@@ -101,11 +105,11 @@ function* datasetsToCopy({ view, record }: OwnedHistory, includeDeleted: boolean
     seen.add(dataset.id);
     return dataset;
   };
-  for (const dataset of itemsIn(view, record.id, 'dataset')) {
+  for (const dataset of iterateHistoryRecords(view, record.id, 'dataset')) {
     yield dataset.deleted && !includeDeleted ? undefined : once(dataset);
   }
-  for (const collection of itemsIn(view, record.id, 'collection')) {
+  for (const collection of iterateHistoryRecords(view, record.id, 'collection')) {
     if (collection.deleted && !includeDeleted) continue;
-    for (const dataset of datasetsIn(view, collection)) yield once(dataset);
+    for (const dataset of iterateCollectionDatasets(view, collection)) yield once(dataset);
   }
 }

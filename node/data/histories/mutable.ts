@@ -25,7 +25,7 @@ export function requireMutableHistory(view: AccountView, history: string): void 
  * Returns a history of this account.
  * @throws `histories/not-found`
  */
-export function own(view: AccountView, id: string): HistoryRecord {
+export function requireOwnHistory(view: AccountView, id: string): HistoryRecord {
   const record = view.get('history', id);
   if (record === undefined) throw historyErrors('not-found', { id });
   return record;

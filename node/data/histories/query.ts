@@ -4,26 +4,26 @@
  */
 import { historyErrors } from './errors.js';
 
-export type Operation = 'eq' | 'ne' | 'contains' | 'like' | 'in' | 'ge' | 'gt' | 'le' | 'lt';
+export type FilterOperator = 'eq' | 'ne' | 'contains' | 'like' | 'in' | 'ge' | 'gt' | 'le' | 'lt';
 
 type FieldAccessor<T> =
   | { kind: 'text'; of: (item: T) => string | null | undefined }
   | { kind: 'texts'; of: (item: T) => readonly string[] }
   | { kind: 'flag'; of: (item: T) => boolean }
   | { kind: 'number'; of: (item: T) => number }
-  /** A timestamp field. `slackMs` is subtracted from lower limits; see `update_time-ge` in docs/PROTOCOL.md. */
+  /** A timestamp field. `slackMs` is subtracted from lower limits; see `update_time-ge` in docs/design/protocol/README.md. */
   | { kind: 'time'; of: (item: T) => number; slackMs?: number };
 
-export type Field<T> = FieldAccessor<T> & {
+export type QueryField<T> = FieldAccessor<T> & {
   /** Allowed filter values, for fields where Galaxy rejects any others. */
   values?: readonly string[];
   /** Default sort direction. If absent, the field is not sortable. */
   order?: 'asc' | 'dsc';
 };
 
-export type Fields<T> = Record<string, Field<T>>;
+export type QueryFields<T> = Record<string, QueryField<T>>;
 
-const OPERATIONS: Record<FieldAccessor<never>['kind'], readonly Operation[]> = {
+const OPERATIONS: Record<FieldAccessor<never>['kind'], readonly FilterOperator[]> = {
   text: ['eq', 'ne', 'contains', 'like', 'in'],
   texts: ['eq', 'contains', 'like', 'in'],
   flag: ['eq'],
@@ -39,7 +39,7 @@ const FALSE = new Set(['false', 'f', 'no', 'n', '0', 'off']);
  * @throws `histories/bad-filter`
  */
 export function compileFilters<T>(
-  fields: Fields<T>,
+  fields: QueryFields<T>,
   names: readonly string[],
   values: readonly string[],
 ): (item: T) => boolean {
@@ -53,11 +53,11 @@ export function compileFilters<T>(
   return (item) => tests.every((test) => test(item));
 }
 
-function compileOne<T>(fields: Fields<T>, filter: string, value: string): (item: T) => boolean {
+function compileOne<T>(fields: QueryFields<T>, filter: string, value: string): (item: T) => boolean {
   const badFilter = (reason: string) => historyErrors('bad-filter', { filter, reason });
   const cut = filter.lastIndexOf('-');
   const name = cut > 0 ? filter.slice(0, cut) : filter;
-  const operation = (cut > 0 ? filter.slice(cut + 1) : 'eq') as Operation;
+  const operation = (cut > 0 ? filter.slice(cut + 1) : 'eq') as FilterOperator;
   const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
   if (field === undefined) throw badFilter(`there is no field "${name}"`);
   if (!OPERATIONS[field.kind].includes(operation))
@@ -97,7 +97,7 @@ function compileOne<T>(fields: Fields<T>, filter: string, value: string): (item:
   }
 }
 
-function compare(operation: Operation, value: number, wanted: readonly number[]): boolean {
+function compare(operation: FilterOperator, value: number, wanted: readonly number[]): boolean {
   const [first = 0] = wanted;
   switch (operation) {
     case 'ge':
@@ -115,13 +115,13 @@ function compare(operation: Operation, value: number, wanted: readonly number[])
   }
 }
 
-function matches(operation: Operation, text: string, wanted: readonly string[]): boolean {
+function matches(operation: FilterOperator, text: string, wanted: readonly string[]): boolean {
   const [first = ''] = wanted;
   switch (operation) {
     case 'contains':
       return text.toLowerCase().includes(first.toLowerCase());
     case 'like':
-      return like(text.toLowerCase(), first.toLowerCase());
+      return matchesLikePattern(text.toLowerCase(), first.toLowerCase());
     case 'ne':
       return text !== first;
     default:
@@ -130,7 +130,7 @@ function matches(operation: Operation, text: string, wanted: readonly string[]):
 }
 
 /** Matches text like SQL's LIKE, supporting only `%`. Uses no regular expression, so no pattern can make it slow. */
-export function like(text: string, pattern: string): boolean {
+export function matchesLikePattern(text: string, pattern: string): boolean {
   const parts = pattern.split('%');
   const first = parts.shift() as string;
   if (parts.length === 0) return text === first;
@@ -161,7 +161,7 @@ export function parseTime(text: string): number | undefined {
  * Compiles a sort order such as `hid-dsc,name` into a comparator. Later keys break ties.
  * @throws `histories/bad-order`
  */
-export function compileOrder<T>(fields: Fields<T>, order: string): (a: T, b: T) => number {
+export function compileOrder<T>(fields: QueryFields<T>, order: string): (a: T, b: T) => number {
   const keys = order
     .split(',')
     .map((part) => part.trim())
@@ -186,7 +186,7 @@ export function compileOrder<T>(fields: Fields<T>, order: string): (a: T, b: T) 
   };
 }
 
-function compareField<T>(field: Field<T>, a: T, b: T): number {
+function compareField<T>(field: QueryField<T>, a: T, b: T): number {
   switch (field.kind) {
     case 'text': {
       const left = field.of(a) ?? '';
@@ -203,7 +203,11 @@ function compareField<T>(field: Field<T>, a: T, b: T): number {
 }
 
 /** Applies an offset and a limit to a sorted list. */
-export function page<T>(items: readonly T[], offset: number | undefined, limit: number | undefined): T[] {
+export function applyOffsetAndLimit<T>(
+  items: readonly T[],
+  offset: number | undefined,
+  limit: number | undefined,
+): T[] {
   const start = offset ?? 0;
   return items.slice(start, limit === undefined ? undefined : start + limit);
 }

@@ -4,9 +4,9 @@
  * and where a range filter splits a block.
  */
 import type { RowPage, RowQuery } from '../datasets/contents.js';
-import type { DatasetState } from '../datasets/facts.js';
+import type { DatasetState } from '../datasets/item-info.js';
 import type { ItemRow } from '../datasets/item-row.js';
-import { page } from './query.js';
+import { applyOffsetAndLimit } from './query.js';
 
 /**
  * Block size: about the square root of 50,000, which balances blocks visited per query against rows visited per change.
@@ -28,7 +28,7 @@ interface Block {
   ids: Partial<Record<DatasetState, string[]>> | undefined;
 }
 
-export class RowBlocks {
+export class HistoryRowBlocks {
   /** The non-empty blocks, by block number. */
   private readonly blocks = new Map<number, Block>();
   private sorted: Block[] | undefined;
@@ -60,7 +60,7 @@ export class RowBlocks {
       const { count, size } = measure(block, query);
       if (count > 0 && found.total + count > offset && found.rows.length < limit) {
         const rows = block.rows.filter(query.fits).sort(query.order);
-        for (const row of page(rows, Math.max(0, offset - found.total), limit - found.rows.length))
+        for (const row of applyOffsetAndLimit(rows, Math.max(0, offset - found.total), limit - found.rows.length))
           found.rows.push(row);
       }
       found.total += count;

@@ -1,8 +1,8 @@
 /** Filters, searches and sorts lists of histories as Galaxy does. No I/O. */
-import type { JobActivity } from '../datasets/facts.js';
+import type { JobActivity } from '../datasets/item-info.js';
 import type { OwnedHistory } from '../sharing/owners.js';
-import { compileFilters, compileOrder, type Fields, page } from './query.js';
-import { historyChangedAt, historyStats } from './stats.js';
+import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from './query.js';
+import { computeHistoryStats, getHistoryUpdateTime } from './stats.js';
 
 export interface HistoryQuery {
   q?: readonly string[];
@@ -35,17 +35,17 @@ export function selectHistories(
   }
   const matching = owned.filter(compileFilters(fields, names, values)).filter(compileSearch(query.search));
   matching.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
-  return { histories: page(matching, query.offset, query.limit), total: matching.length };
+  return { histories: applyOffsetAndLimit(matching, query.offset, query.limit), total: matching.length };
 }
 
 /**
  * Whether the query filters or sorts by size, which needs the totals of every history and not only those on the page.
  */
-export function asksForSize({ q = [], order = '' }: HistoryQuery): boolean {
+export function isQueryBySize({ q = [], order = '' }: HistoryQuery): boolean {
   return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
 }
 
-function fieldsWith(activity: JobActivity): Fields<OwnedHistory> {
+function fieldsWith(activity: JobActivity): QueryFields<OwnedHistory> {
   return {
     id: { kind: 'text', of: ({ record }) => record.id },
     name: { kind: 'text', of: ({ record }) => record.name, order: 'asc' },
@@ -61,8 +61,8 @@ function fieldsWith(activity: JobActivity): Fields<OwnedHistory> {
     importable: { kind: 'flag', of: ({ record }) => record.importable ?? false },
     archived: { kind: 'flag', of: ({ record }) => record.archived ?? false },
     create_time: { kind: 'time', of: ({ record }) => record.createdAt, order: 'dsc' },
-    update_time: { kind: 'time', of: ({ view, record }) => historyChangedAt(view, record, activity), order: 'dsc' },
-    size: { kind: 'number', of: ({ view, record }) => historyStats(view, record, activity).size, order: 'dsc' },
+    update_time: { kind: 'time', of: ({ view, record }) => getHistoryUpdateTime(view, record, activity), order: 'dsc' },
+    size: { kind: 'number', of: ({ view, record }) => computeHistoryStats(view, record, activity).size, order: 'dsc' },
   };
 }
 

@@ -3,13 +3,13 @@
  * scan of all its items if no index is available.
  */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { DATASET_STATES, type DatasetState, historyItems, type JobActivity } from '../datasets/facts.js';
-import { talliesOf } from './tallies.js';
-import { noTotals, type Totals } from './tally.js';
+import { DATASET_STATES, type DatasetState, getHistoryItems, type JobActivity } from '../datasets/item-info.js';
+import { getHistoryIndexes } from './account-indexes.js';
+import { createEmptyHistoryTotals, type HistoryTotals } from './history-index.js';
 
 export type HistoryState = 'new' | 'queued' | 'running' | 'ok' | 'error' | 'paused';
 
-export interface HistoryStats extends Totals {
+export interface HistoryStats extends HistoryTotals {
   /** Number of items that are not deleted. */
   count: number;
   empty: boolean;
@@ -30,15 +30,22 @@ export interface HistoryStats extends Totals {
 const RUNNING: readonly DatasetState[] = ['running', 'setting_metadata', 'upload'];
 const WAITING: readonly DatasetState[] = ['new', 'queued'];
 
-type Sums = Pick<HistoryStats, 'idRuns' | 'updatedAt'> & { totals: Totals };
+type Sums = Pick<HistoryStats, 'idRuns' | 'updatedAt'> & { totals: HistoryTotals };
 
-export function historyStats(view: AccountView, history: HistoryRecord, activity: JobActivity): HistoryStats {
+export function computeHistoryStats(view: AccountView, history: HistoryRecord, activity: JobActivity): HistoryStats {
   const { totals, idRuns, updatedAt } = readFromIndex(view, history, activity) ?? scanItems(view, history, activity);
   const { size, active, hidden, deleted } = totals;
   const states = { ...totals.states };
   const empty = active + hidden + deleted === 0;
   const stats = {
-    ...{ size, active, hidden, deleted, states, empty, idRuns, updatedAt },
+    size,
+    active,
+    hidden,
+    deleted,
+    states,
+    empty,
+    idRuns,
+    updatedAt,
     count: active + hidden,
     state: empty ? 'new' : stateOf(states),
     unfinished: [...RUNNING, ...WAITING, 'paused' as const].reduce((sum, state) => sum + states[state], 0),
@@ -60,18 +67,18 @@ const IDS = {
 };
 
 function readFromIndex(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums | undefined {
-  const index = talliesOf(view, activity)?.of(history.id);
+  const index = getHistoryIndexes(view, activity)?.of(history.id);
   if (index === undefined) return undefined;
   const { totals, blocks } = index.now();
-  return { totals, idRuns: (state) => blocks.idRuns(state), updatedAt: historyChangedAt(view, history, activity) };
+  return { totals, idRuns: (state) => blocks.idRuns(state), updatedAt: getHistoryUpdateTime(view, history, activity) };
 }
 
 function scanItems(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums {
-  const totals = noTotals();
+  const totals = createEmptyHistoryTotals();
   const ids: Partial<Record<DatasetState, string[]>> = {};
   const contents = new Set<string>();
   let updatedAt = Math.max(view.changedAt(history.id), history.applied);
-  for (const item of historyItems(view, history.id, activity)) {
+  for (const item of getHistoryItems(view, history.id, activity)) {
     updatedAt = Math.max(updatedAt, item.updatedAt);
     if (item.deleted) totals.deleted += 1;
     else if (item.visible) totals.active += 1;
@@ -106,8 +113,8 @@ function stateOf(states: Record<DatasetState, number>): HistoryState {
 }
 
 /** Returns when the history or one of its items last changed on this node. The client polls against this time. */
-export function historyChangedAt(view: AccountView, history: HistoryRecord, activity: JobActivity): number {
-  const indexes = talliesOf(view, activity);
+export function getHistoryUpdateTime(view: AccountView, history: HistoryRecord, activity: JobActivity): number {
+  const indexes = getHistoryIndexes(view, activity);
   if (indexes === undefined) return scanItems(view, history, activity).updatedAt;
   return Math.max(view.changedAt(history.id), history.applied, indexes.touchedAt(history.id));
 }

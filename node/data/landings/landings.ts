@@ -10,21 +10,21 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 import { entityId } from '../../../protocol/account/kind.js';
-import { type LandingContent, landingContent } from '../../../protocol/account/kinds/landing.js';
+import { type LandingContent, landingContentSchema } from '../../../protocol/account/kinds/landing.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { derivedId, type IdSource } from '../../../protocol/wire/ids.js';
+import { deriveEntityId, type IdSource } from '../../../protocol/wire/ids.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import { landingErrors } from './errors.js';
 
 export type LandingKind = LandingContent['runs'];
 
 /** A query to read or claim a landing request, sent to the node that stores it. */
-export interface LandingQuestion {
+export interface LandingQuery {
   uuid: string;
   runs: LandingKind;
   /** The caller's account; undefined for an anonymous user. */
@@ -33,16 +33,16 @@ export interface LandingQuestion {
   claim?: { secret?: string | undefined } | undefined;
 }
 
-export interface LandingsElsewhere {
+export interface RemoteLandings {
   /**
    * Queries another node for a landing request. Undefined if the node number or the request is unknown.
-   * @throws The errors of `Landings.answer`
+   * @throws The errors of `LandingRequests.answer`
    */
-  landing(node: number, query: LandingQuestion): Promise<LandingContent | undefined>;
+  landing(node: number, query: LandingQuery): Promise<LandingContent | undefined>;
 }
 
 const row = z.object({
-  content: landingContent,
+  content: landingContentSchema,
   /** SHA-256 hash of the client secret, in hex. */
   secret: z.string().nullable(),
   isPublic: z.boolean(),
@@ -59,7 +59,7 @@ interface IndexEntry {
   from?: string;
 }
 
-export const LANDING_LIFE_MS = 90 * 24 * 3_600_000;
+export const LANDING_LIFETIME_MS = 90 * 24 * 3_600_000;
 /** Minimum interval between expiry extensions. Using a public landing request extends its lifetime. */
 const RENEW_MS = 24 * 3_600_000;
 /** Maximum size of a landing request, which must fit in a log entry and in a response between nodes. */
@@ -71,22 +71,22 @@ const BYTES_MIN = 1024;
 const ADDRESS_SHARE = 1 / 8;
 const SWEEP_MS = 3_600_000;
 
-export interface LandingsDeps {
+export interface LandingRequestsDeps {
   store: Pick<Store, 'get' | 'commit' | 'iterate'>;
   log: Pick<AccountLog, 'append'>;
   ids: Pick<IdSource, 'nodeNumber'>;
   random: Random;
   clock: Clock;
-  elsewhere: () => LandingsElsewhere;
+  elsewhere: () => RemoteLandings;
 }
 
-export class Landings implements Part {
+export class LandingRequests implements LifecycleService {
   private readonly tracked = new Map<string, IndexEntry>();
   private bytes = 0;
   private sweptAt = 0;
 
   constructor(
-    private readonly deps: LandingsDeps,
+    private readonly deps: LandingRequestsDeps,
     private readonly options: { roomBytes: number } = { roomBytes: CAPACITY_BYTES },
   ) {}
 
@@ -110,14 +110,17 @@ export class Landings implements Part {
     const bytes = Buffer.byteLength(JSON.stringify(content));
     if (bytes > LANDING_BYTES_MAX) throw landingErrors('too-large', { bytes, bytesMax: LANDING_BYTES_MAX });
     const old = this.removeExpired();
-    const endsAt = clock.now() + LANDING_LIFE_MS;
+    const endsAt = clock.now() + LANDING_LIFETIME_MS;
     const value = JSON.stringify({
-      ...{ content, isPublic, endsAt, claimedBy: null },
+      content,
+      isPublic,
+      endsAt,
+      claimedBy: null,
       secret: secret === undefined ? null : digest(secret).toString('hex'),
     } satisfies Row);
     const kept = { bytes: sizeOf(Buffer.byteLength(value)), endsAt, claimedBy: null, from };
     this.requireCapacity(kept);
-    const uuid = uuidAt(ids.nodeNumber, random);
+    const uuid = generateLandingUuid(ids.nodeNumber, random);
     this.track(uuid, kept);
     try {
       await store.commit([...old, { ns: NODE_NAMESPACE.landings, key: uuid, value }]);
@@ -138,7 +141,7 @@ export class Landings implements Part {
   /** Returns a landing request that the view's account has claimed. */
   own(view: AccountView, runs: LandingKind, uuid: string): LandingContent | undefined {
     const record = view.get('landing', recordId(uuid));
-    return record?.runs === runs ? landingContent.parse(record) : undefined;
+    return record?.runs === runs ? landingContentSchema.parse(record) : undefined;
   }
 
   /**
@@ -183,7 +186,7 @@ export class Landings implements Part {
    * node.
    * @throws `landings/must-claim`, `/claimed`, `/not-yours`, `/no-secret`, `/wrong-secret`
    */
-  async answer({ uuid, runs, account, claim }: LandingQuestion): Promise<LandingContent | undefined> {
+  async answer({ uuid, runs, account, claim }: LandingQuery): Promise<LandingContent | undefined> {
     const { store, clock } = this.deps;
     const kept = this.tracked.get(uuid);
     if (kept === undefined || kept.endsAt <= clock.now()) return undefined;
@@ -203,7 +206,7 @@ export class Landings implements Part {
     return found.content;
   }
 
-  private async lookUp(query: LandingQuestion): Promise<LandingContent> {
+  private async lookUp(query: LandingQuery): Promise<LandingContent> {
     const { uuid } = query;
     const local = await this.answer(query);
     if (local) return local;
@@ -225,7 +228,7 @@ export class Landings implements Part {
   }
 
   private async renew(uuid: string, kept: IndexEntry, found: Row): Promise<void> {
-    const endsAt = this.deps.clock.now() + LANDING_LIFE_MS;
+    const endsAt = this.deps.clock.now() + LANDING_LIFETIME_MS;
     if (endsAt - kept.endsAt < RENEW_MS) return;
     kept.endsAt = endsAt;
     await this.put(uuid, { ...found, endsAt });
@@ -265,7 +268,7 @@ export class Landings implements Part {
 }
 
 /** Generates a random UUID whose last digits encode the node number. */
-export function uuidAt(node: number, random: Random): string {
+export function generateLandingUuid(node: number, random: Random): string {
   const hex = randomHex(random, 16);
   const variant = ((Number.parseInt(hex[16] ?? '0', 16) & 3) | 8).toString(16);
   const last = ((node << 2) | (Number.parseInt(hex.slice(31), 16) & 3)).toString(16).padStart(5, '0');
@@ -283,7 +286,7 @@ function nodeOf(uuid: string): number {
 }
 
 function recordId(uuid: string): string {
-  return derivedId(uuid, 'landing');
+  return deriveEntityId(uuid, 'landing');
 }
 
 function requireSecret(uuid: string, { secret }: Row, given: string | undefined): void {

@@ -11,7 +11,7 @@ interface ParameterProblem {
   reason: string;
 }
 
-export function wrongInState(
+export function findToolStateProblem(
   parameters: readonly ToolParameter[],
   state: JsonValue,
   prefix = '',
@@ -32,12 +32,14 @@ export function wrongInState(
 function findValueProblem(parameter: ToolParameter, value: JsonValue, path: string): ParameterProblem | undefined {
   switch (parameter.type) {
     case 'section':
-      return wrongInState(parameter.inputs ?? [], value, path);
+      return findToolStateProblem(parameter.inputs ?? [], value, path);
     case 'conditional':
-      return wrongInState(parametersOf(parameter, value), value, path);
+      return findToolStateProblem(parametersOf(parameter, value), value, path);
     case 'repeat':
       if (!Array.isArray(value)) return { parameter: path, reason: 'must be a list' };
-      return value.map((one, index) => wrongInState(parameter.inputs ?? [], one, `${path}_${index}`)).find(Boolean);
+      return value
+        .map((one, index) => findToolStateProblem(parameter.inputs ?? [], one, `${path}_${index}`))
+        .find(Boolean);
     case 'integer':
     case 'float':
       return isNumber(value, parameter.type === 'integer')

@@ -2,12 +2,12 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { copyDraft } from '../datasets/copies.js';
-import { JobLinks } from '../provenance/job-links.js';
-import type { MayRead } from '../provenance/lineage.js';
-import { withDefaultAccess } from '../sharing/restrictions.js';
+import { buildDatasetCopyDraft } from '../datasets/copies.js';
+import { CopyProvenanceLinker } from '../provenance/job-links.js';
+import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { libraryErrors } from './errors.js';
-import { asHolderOf } from './library-view.js';
+import { getViewAsDatasetOwner } from './library-view.js';
 import type { LibraryLog } from './library-writer.js';
 
 /** A dataset to copy, with its owner's view. */
@@ -15,40 +15,41 @@ export interface CopySource {
   view: AccountView;
   record: DatasetRecord;
   /** Checks which records of `view` the copying user may read. */
-  mayRead?: MayRead | undefined;
+  mayRead?: ReadPermissionCheck | undefined;
 }
 
-export const COPIES_MAX = 10_000;
+export const LIBRARY_COPIES_MAX = 10_000;
 
 /**
  * Atomically copies datasets into a history or library folder.
  * @throws `libraries/not-ready`, `libraries/too-many`
  */
-export async function appendCopies(
+export async function appendDatasetCopies(
   deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
   { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
   history: string,
   sources: readonly CopySource[],
   fields: JsonObject,
 ): Promise<DatasetRecord[]> {
-  if (sources.length > COPIES_MAX) throw libraryErrors('too-many', { what: 'datasets per request', max: COPIES_MAX });
+  if (sources.length > LIBRARY_COPIES_MAX)
+    throw libraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_COPIES_MAX });
   const ids = sources.map(() => deps.ids.next());
   const { view } = await log.append(account, (now) => {
     const first = now.nextHid(history);
-    const linksByOwner = new Map<string, JobLinks>();
+    const linksByOwner = new Map<string, CopyProvenanceLinker>();
     const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
-      const source = asHolderOf(shown, record.id);
-      const links = linksByOwner.get(source.account) ?? new JobLinks(source, { account, history, mayRead });
+      const source = getViewAsDatasetOwner(shown, record.id);
+      const links = linksByOwner.get(source.account) ?? new CopyProvenanceLinker(source, { account, history, mayRead });
       linksByOwner.set(source.account, links);
       const to = { id: ids[index] as string, history, hid: first + index, at: deps.clock.now() };
       const draft = record.purged
         ? undefined
-        : copyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
+        : buildDatasetCopyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
       if (draft === undefined) throw libraryErrors('not-ready', { name: record.name });
       // The copy of a hidden or deleted dataset is visible.
       const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
       const copy = { type: draft.type, payload: { ...payload, ...fields } };
-      return withDefaultAccess(links.dataset(record, copy), now.get('history', history)?.newAccess);
+      return applyDefaultAccess(links.dataset(record, copy), now.get('history', history)?.newAccess);
     });
     return [...drafts, ...[...linksByOwner.values()].flatMap((links) => [...links.jobDrafts(now)])];
   });

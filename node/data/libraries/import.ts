@@ -2,23 +2,28 @@
  * Converts the libraries in a model store, with their folders and datasets, to log entries. No side effects except
  * allocating ids.
  */
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { FolderAttributes } from '../model-store/attributes.js';
-import { datasetDrafts, extraFolders, type Into, isOfLibrary } from '../model-store/import.js';
-import { badArchive, type ReadStore } from '../model-store/read.js';
+import {
+  buildDatasetImportDrafts,
+  groupExtraFilesByFolder,
+  isLibraryDatasetModel,
+  type ModelStoreImportTarget,
+} from '../model-store/import.js';
+import { createBadArchiveError, type ParsedModelStore } from '../model-store/read.js';
 
 const NAME_CHARS_MAX = 1024;
 const TEXT_CHARS_MAX = 16_384;
 
-export function libraryDrafts(
-  { libraries, datasets, files }: ReadStore,
-  { now, nextId, discarded }: Pick<Into, 'now' | 'nextId' | 'discarded'>,
-): { drafts: Draft[]; libraries: string[] } {
-  if (libraries.length === 0) throw badArchive('it contains no library');
-  const known = new Map(datasets.filter(isOfLibrary).map((one) => [String(one.encoded_id), one]));
-  const held = { files, folders: extraFolders(files) };
-  const drafts: Draft[] = [];
+export function buildLibraryImportDrafts(
+  { libraries, datasets, files }: ParsedModelStore,
+  { now, nextId, discarded }: Pick<ModelStoreImportTarget, 'now' | 'nextId' | 'discarded'>,
+): { drafts: DraftEntry[]; libraries: string[] } {
+  if (libraries.length === 0) throw createBadArchiveError('it contains no library');
+  const known = new Map(datasets.filter(isLibraryDatasetModel).map((one) => [String(one.encoded_id), one]));
+  const held = { files, folders: groupExtraFilesByFolder(files) };
+  const drafts: DraftEntry[] = [];
   const fill = (folder: string, library: string, { folders, datasets: inside }: FolderAttributes) => {
     let hid = 0;
     for (const { name, ldda } of inside ?? []) {
@@ -27,12 +32,14 @@ export function libraryDrafts(
       hid += 1;
       // Ignore the hidden and deleted flags from the source server.
       const shown = { ...one, name: name || one.name, visible: true, deleted: false };
-      drafts.push(...datasetDrafts(shown, held, { id: nextId(), hid }, { history: folder, now, discarded }));
+      drafts.push(...buildDatasetImportDrafts(shown, held, { id: nextId(), hid }, { history: folder, now, discarded }));
     }
     for (const inner of folders ?? []) {
       const id = nextId();
       const place = { id, library, parent: folder, createdAt: now };
-      drafts.push(draftOf('library_folder.created', { ...place, ...getCommonFields(inner, 'Unnamed folder') }));
+      drafts.push(
+        createDraftEntry('library_folder.created', { ...place, ...getCommonFields(inner, 'Unnamed folder') }),
+      );
       fill(id, library, inner);
     }
   };
@@ -41,8 +48,8 @@ export function libraryDrafts(
     const { name, ...texts } = getCommonFields(one, 'Unnamed library');
     const synopsis = one.synopsis ? { synopsis: one.synopsis.slice(0, TEXT_CHARS_MAX) } : {};
     drafts.push(
-      draftOf('library.created', { id, root, createdAt: now, name, ...texts, ...synopsis }),
-      draftOf('library_folder.created', { id: root, library: id, createdAt: now, name }),
+      createDraftEntry('library.created', { id, root, createdAt: now, name, ...texts, ...synopsis }),
+      createDraftEntry('library_folder.created', { id: root, library: id, createdAt: now, name }),
     );
     fill(root, id, one.root_folder ?? {});
     return id;

@@ -1,11 +1,11 @@
 /**
  * This folder implements data libraries, which administrators create and every user can read unless access is
  * restricted. Several account logs can hold parts of one library. This file is the library service: it reads them as
- * one view, and changes them through `LibraryWriter`. See docs/decisions/023-libraries.md.
+ * one view, and changes them through `LibraryWriter`. See docs/design/decisions/023-libraries.md.
  */
 
 import type { EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type {
   AccountView,
   DatasetRecord,
@@ -14,53 +14,53 @@ import type {
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Discarded } from '../model-store/import.js';
-import type { ReadStore } from '../model-store/read.js';
+import type { DiscardedDataPolicy } from '../model-store/import.js';
+import type { ParsedModelStore } from '../model-store/read.js';
 import {
-  type Community,
+  type AccessRequester,
+  createReadPermissionCheck,
   hasRole,
-  mayEnterLibrary,
+  mayAccessLibrary,
   mayReadDataset,
-  type Reader,
-  readableBy,
+  type NodeAccessPolicy,
 } from '../sharing/access.js';
-import { type AtOtherHomes, noteRead, Owners } from '../sharing/owners.js';
-import { appendCopies, COPIES_MAX, type CopySource } from './dataset-copies.js';
+import { auditRead, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
+import { appendDatasetCopies, type CopySource, LIBRARY_COPIES_MAX } from './dataset-copies.js';
 import { libraryErrors } from './errors.js';
-import { libraryDrafts } from './import.js';
+import { buildLibraryImportDrafts } from './import.js';
 import type { LibraryHost } from './library-finder.js';
-import { contributionLink, LibraryWriter } from './library-writer.js';
+import { buildLibraryLinkDrafts, LibraryWriter } from './library-writer.js';
 
 export interface LibrariesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
-  community: Community;
+  community: NodeAccessPolicy;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => AtOtherHomes;
+  otherHomes?: () => RemoteAccounts;
   libraryHost?: LibraryHost | undefined;
 }
 
 /** A library with a view of all its records. The view's account is the library's curator (its owner). */
-export interface OwnedLibrary {
+export interface LibraryWithView {
   view: AccountView;
   library: LibraryRecord;
 }
 
-export interface OwnedFolder extends OwnedLibrary {
+export interface LibraryFolderWithView extends LibraryWithView {
   folder: LibraryFolderRecord;
   /** The user who may add to the folder. Set by `target`. */
   adder?: string | undefined;
 }
 
-export interface LibraryDataset extends OwnedFolder {
+export interface LibraryDataset extends LibraryFolderWithView {
   dataset: DatasetRecord;
 }
 
 /** A library permission that can be granted to roles. */
-export type Right = 'add' | 'modify' | 'manage';
-export type Rights = { [R in Right]?: string[] };
-export type Restricted = { readonly [R in Right]?: readonly string[] | undefined };
+export type LibraryPermission = 'add' | 'modify' | 'manage';
+export type LibraryPermissionRoles = { [R in LibraryPermission]?: string[] };
+export type ItemWithPermissions = { readonly [R in LibraryPermission]?: readonly string[] | undefined };
 
 export type LibraryChange = Omit<EntryPayload<'library.updated'>, 'id'>;
 export type FolderChange = Omit<EntryPayload<'library_folder.updated'>, 'id'>;
@@ -70,19 +70,19 @@ const DEPTH_MAX = 50;
 
 export class Libraries {
   readonly writer: LibraryWriter;
-  private readonly owners: Owners;
+  private readonly owners: OwnerLookup;
 
   constructor(private readonly deps: LibrariesDeps) {
-    this.owners = new Owners(deps);
+    this.owners = new OwnerLookup(deps);
     this.writer = new LibraryWriter(deps);
   }
 
   /** Lists the libraries that the reader may access. Deleted ones are only included for users who may undelete them. */
-  async list(reader: Reader, deleted: boolean | undefined): Promise<OwnedLibrary[]> {
-    const found: OwnedLibrary[] = [];
+  async list(reader: AccessRequester, deleted: boolean | undefined): Promise<LibraryWithView[]> {
+    const found: LibraryWithView[] = [];
     for (const view of await this.owners.libraries()) {
       const library = view.get('library', view.library);
-      if (library === undefined || !mayEnterLibrary(reader, view, library, this.deps.community)) continue;
+      if (library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) continue;
       if (deleted === undefined || deleted === (library.deleted ?? false)) found.push({ view, library });
     }
     return found;
@@ -92,10 +92,10 @@ export class Libraries {
    * Returns a library that the reader may access.
    * @throws `libraries/not-found`
    */
-  async get(reader: Reader, id: string): Promise<OwnedLibrary> {
+  async get(reader: AccessRequester, id: string): Promise<LibraryWithView> {
     const view = await this.owners.viewWith(id);
     const library = view?.get('library', id);
-    if (view === undefined || library === undefined || !mayEnterLibrary(reader, view, library, this.deps.community)) {
+    if (view === undefined || library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) {
       throw libraryErrors('not-found', { what: 'library', id });
     }
     return { view, library };
@@ -105,10 +105,10 @@ export class Libraries {
    * Returns a library folder that the reader may access.
    * @throws `libraries/not-found`
    */
-  async folder(reader: Reader, id: string): Promise<OwnedFolder> {
+  async folder(reader: AccessRequester, id: string): Promise<LibraryFolderWithView> {
     const view = await this.owners.viewWith(id);
-    const found = view && folderIn(view, id);
-    if (found === undefined || !mayEnterLibrary(reader, found.view, found.library, this.deps.community)) {
+    const found = view && findLibraryFolder(view, id);
+    if (found === undefined || !mayAccessLibrary(reader, found.view, found.library, this.deps.community)) {
       throw libraryErrors('not-found', { what: 'folder', id });
     }
     return found;
@@ -118,7 +118,7 @@ export class Libraries {
    * Returns a library folder, checking that the reader may add items to it.
    * @throws `libraries/not-found`, `libraries/not-allowed`, `libraries/deleted`
    */
-  async target(reader: Reader, id: string): Promise<OwnedFolder> {
+  async target(reader: AccessRequester, id: string): Promise<LibraryFolderWithView> {
     const found = await this.folder(reader, id);
     this.require(reader, found.view, found.folder, 'add', 'add items to this folder');
     rejectDeleted(found);
@@ -130,22 +130,22 @@ export class Libraries {
    * Returns a library dataset that the reader may read.
    * @throws `libraries/not-found`
    */
-  async dataset(reader: Reader, id: string): Promise<LibraryDataset> {
+  async dataset(reader: AccessRequester, id: string): Promise<LibraryDataset> {
     const view = await this.owners.viewWith(id);
     const dataset = view?.get('dataset', id);
-    const location = view && dataset && folderIn(view, dataset.history);
+    const location = view && dataset && findLibraryFolder(view, dataset.history);
     if (location === undefined || dataset === undefined || !this.mayRead(reader, location.view, dataset)) {
       throw libraryErrors('not-found', { what: 'library dataset', id });
     }
-    noteRead(this.deps.community, reader, location.view, 'dataset', id);
+    auditRead(this.deps.community, reader, location.view, 'dataset', id);
     return { ...location, dataset };
   }
 
-  mayRead(reader: Reader, view: AccountView, dataset: DatasetRecord): boolean {
+  mayRead(reader: AccessRequester, view: AccountView, dataset: DatasetRecord): boolean {
     return mayReadDataset(reader, view, dataset, this.deps.community);
   }
 
-  may(reader: Reader, view: AccountView, item: Restricted, right: Right): boolean {
+  may(reader: AccessRequester, view: AccountView, item: ItemWithPermissions, right: LibraryPermission): boolean {
     const account = reader.view?.account;
     if ((reader.admin && !this.writer.isForeign(view)) || account === view.account) return true;
     return (
@@ -157,7 +157,13 @@ export class Libraries {
    * Checks that the reader has a permission on a library item. `what` names the action in the error message.
    * @throws `libraries/not-allowed`
    */
-  require(reader: Reader, view: AccountView, item: Restricted, right: Right, what: string): void {
+  require(
+    reader: AccessRequester,
+    view: AccountView,
+    item: ItemWithPermissions,
+    right: LibraryPermission,
+    what: string,
+  ): void {
     if (!this.may(reader, view, item, right)) throw libraryErrors('not-allowed', { what });
   }
 
@@ -174,13 +180,13 @@ export class Libraries {
    * Creates a library. The caller must have checked that the user is an administrator.
    * @throws `libraries/no-name`
    */
-  async create(account: string, given: { name: string } & LibraryChange): Promise<OwnedLibrary> {
+  async create(account: string, given: { name: string } & LibraryChange): Promise<LibraryWithView> {
     const [id, root] = [this.deps.ids.next(), this.deps.ids.next()];
     const name = requireName('library', given.name);
     const createdAt = this.deps.clock.now();
     const ofRoot: JsonObject = { id: root, library: id, name, createdAt };
     const { view } = await this.deps.log.append(account, (now) => [
-      ...contributionLink({ library: id, account }, now),
+      ...buildLibraryLinkDrafts({ library: id, account }, now),
       { type: 'library.created', payload: { ...definedFields(given), id, root, name, createdAt } },
       { type: 'library_folder.created', payload: ofRoot },
     ]);
@@ -191,15 +197,23 @@ export class Libraries {
    * Imports the libraries in a model store, on behalf of an administrator.
    * @throws `histories/bad-archive`, `libraries/too-many`
    */
-  async importStore(account: string, store: ReadStore, discarded: Discarded | undefined): Promise<OwnedLibrary[]> {
+  async importStore(
+    account: string,
+    store: ParsedModelStore,
+    discarded: DiscardedDataPolicy | undefined,
+  ): Promise<LibraryWithView[]> {
     const { ids, clock, log } = this.deps;
-    const { drafts, libraries } = libraryDrafts(store, { now: clock.now(), nextId: () => ids.next(), discarded });
+    const { drafts, libraries } = buildLibraryImportDrafts(store, {
+      now: clock.now(),
+      nextId: () => ids.next(),
+      discarded,
+    });
     const folders = drafts.filter(({ type }) => type === 'library_folder.created').length;
     const { view } = await log.append(account, (now) => {
       if ([...now.list('libraryFolder')].length + folders > FOLDERS_MAX) {
         throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
       }
-      return [...libraries.flatMap((library) => contributionLink({ library, account }, now)), ...drafts];
+      return [...libraries.flatMap((library) => buildLibraryLinkDrafts({ library, account }, now)), ...drafts];
     });
     return libraries.flatMap((id) => {
       const library = view.get('library', id);
@@ -211,7 +225,11 @@ export class Libraries {
    * Changes a library's attributes.
    * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/older-members`
    */
-  async update(reader: Reader, { view: owner, library }: OwnedLibrary, change: LibraryChange): Promise<OwnedLibrary> {
+  async update(
+    reader: AccessRequester,
+    { view: owner, library }: LibraryWithView,
+    change: LibraryChange,
+  ): Promise<LibraryWithView> {
     this.require(reader, owner, {}, 'modify', 'change this library');
     return this.write(reader, owner, library.id, change);
   }
@@ -221,10 +239,10 @@ export class Libraries {
    * @throws The same errors as `update`
    */
   async setPermissions(
-    reader: Reader,
-    { view: owner, library }: OwnedLibrary,
-    change: Rights & { access?: string[] },
-  ): Promise<OwnedLibrary> {
+    reader: AccessRequester,
+    { view: owner, library }: LibraryWithView,
+    change: LibraryPermissionRoles & { access?: string[] },
+  ): Promise<LibraryWithView> {
     this.require(reader, owner, library, 'manage', 'change the permissions of this library');
     return this.write(reader, owner, library.id, change);
   }
@@ -234,18 +252,18 @@ export class Libraries {
    * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`, and the errors of `target`
    */
   async createFolder(
-    reader: Reader,
+    reader: AccessRequester,
     parent: string,
     given: { name: string; description?: string | undefined },
-  ): Promise<OwnedFolder> {
+  ): Promise<LibraryFolderWithView> {
     const { view: owner, adder } = await this.target(reader, parent);
     const id = this.deps.ids.next();
     const { view } = await this.writer.adding(owner, adder).append(owner.account, (now) => {
-      const location = folderIn(now, parent);
+      const location = findLibraryFolder(now, parent);
       if (location === undefined) throw libraryErrors('not-found', { what: 'folder', id: parent });
       return [this.folderDraft(now, id, location, given)];
     });
-    return folderIn(view, id) as OwnedFolder;
+    return findLibraryFolder(view, id) as LibraryFolderWithView;
   }
 
   /**
@@ -253,20 +271,20 @@ export class Libraries {
    * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`
    */
   async foldersAt(
-    { view: owner, folder, adder }: OwnedFolder,
+    { view: owner, folder, adder }: LibraryFolderWithView,
     paths: readonly (readonly string[])[],
   ): Promise<string[]> {
     if (paths.every((path) => path.length === 0)) return paths.map(() => folder.id);
     let ids: string[] = [];
     await this.writer.adding(owner, adder).append(owner.account, (now) => {
-      const root = folderIn(now, folder.id);
+      const root = findLibraryFolder(now, folder.id);
       if (root === undefined) throw libraryErrors('not-found', { what: 'folder', id: folder.id });
-      const depth = pathOf(now, root.folder).length;
+      const depth = getLibraryFolderPath(now, root.folder).length;
       const known = new Map<string, string>();
-      for (const [parent, inner] of foldersByParent(now)) {
+      for (const [parent, inner] of groupFoldersByParent(now)) {
         for (const { id, name, deleted } of inner) if (!deleted) known.set(`${parent}/${name}`, id);
       }
-      const drafts: Draft[] = [];
+      const drafts: DraftEntry[] = [];
       ids = paths.map((path) => {
         if (depth + path.length > DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
         return path.reduce((parent, given) => {
@@ -288,7 +306,11 @@ export class Libraries {
    * Changes a library folder's attributes or permissions.
    * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/is-root`
    */
-  async updateFolder(reader: Reader, { view: owner, folder }: OwnedFolder, change: FolderChange): Promise<OwnedFolder> {
+  async updateFolder(
+    reader: AccessRequester,
+    { view: owner, folder }: LibraryFolderWithView,
+    change: FolderChange,
+  ): Promise<LibraryFolderWithView> {
     const isOfRights = change.add ?? change.modify ?? change.manage ?? change.deleted;
     this.require(reader, owner, folder, isOfRights === undefined ? 'modify' : 'manage', 'change this folder');
     if (change.deleted !== undefined && folder.parent === undefined) throw libraryErrors('is-root');
@@ -301,7 +323,7 @@ export class Libraries {
       if (Object.keys(fields).length === 0) return [];
       return [{ type: 'library_folder.updated', payload: { ...fields, id: folder.id } }];
     });
-    return folderIn(view, folder.id) as OwnedFolder;
+    return findLibraryFolder(view, folder.id) as LibraryFolderWithView;
   }
 
   /**
@@ -309,7 +331,7 @@ export class Libraries {
    * @throws `libraries/not-ready`, `libraries/too-many`, `log/not-home`
    */
   addCopies(
-    { view: owner, folder, adder }: OwnedFolder,
+    { view: owner, folder, adder }: LibraryFolderWithView,
     sources: readonly CopySource[],
     message: string,
   ): Promise<DatasetRecord[]> {
@@ -322,15 +344,18 @@ export class Libraries {
     // jobs.
     const sharesJobs = this.writer.logFor(owner, adder) === owner.account;
     const target = { log: this.writer.adding(owner, adder), account: owner.account, sharesJobs };
-    return appendCopies(this.deps, target, folder.id, given, message ? { message } : {});
+    return appendDatasetCopies(this.deps, target, folder.id, given, message ? { message } : {});
   }
 
   /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */
-  readableIn(reader: Reader, { view, folder }: OwnedFolder): { dataset: DatasetRecord; folders: string[] }[] {
-    const children = foldersByParent(view);
+  readableIn(
+    reader: AccessRequester,
+    { view, folder }: LibraryFolderWithView,
+  ): { dataset: DatasetRecord; folders: string[] }[] {
+    const children = groupFoldersByParent(view);
     const found: { dataset: DatasetRecord; folders: string[] }[] = [];
     const walk = ({ id, name, deleted }: LibraryFolderRecord, above: string[]) => {
-      if (deleted || found.length > COPIES_MAX) return;
+      if (deleted || found.length > LIBRARY_COPIES_MAX) return;
       const folders = [...above, name];
       for (const dataset of view.items(id).datasets) {
         if (!dataset.deleted && this.mayRead(reader, view, dataset)) found.push({ dataset, folders });
@@ -338,12 +363,16 @@ export class Libraries {
       for (const inner of children.get(id) ?? []) walk(inner, folders);
     };
     walk(folder, []);
-    noteRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
+    auditRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
     return found;
   }
 
   /** Copies all readable datasets in a folder and its subfolders into one of the reader's histories. */
-  async copyOut(reader: Reader & { account: string }, owned: OwnedFolder, history: string): Promise<DatasetRecord[]> {
+  async copyOut(
+    reader: AccessRequester & { account: string },
+    owned: LibraryFolderWithView,
+    history: string,
+  ): Promise<DatasetRecord[]> {
     const found = this.readableIn(reader, owned).map(({ dataset }) => dataset);
     return this.copyDatasets(reader, owned, found, history);
   }
@@ -353,17 +382,23 @@ export class Libraries {
    * @throws The same errors as `addCopies`
    */
   copyDatasets(
-    reader: { account: string } & Partial<Reader>,
-    { view, library }: OwnedLibrary,
+    reader: { account: string } & Partial<AccessRequester>,
+    { view, library }: LibraryWithView,
     datasets: readonly DatasetRecord[],
     history: string,
   ): Promise<DatasetRecord[]> {
     const { account } = reader;
-    const mayRead = readableBy({ view: undefined, admin: false, ...reader }, view, this.deps.community);
+    const mayRead = createReadPermissionCheck({ view: undefined, admin: false, ...reader }, view, this.deps.community);
     const sources = datasets.map((record) => ({ view, record, mayRead }));
     // Copies from a restricted library are private, so that copying does not make the data public.
     const target = { log: this.deps.log, account, sharesJobs: true };
-    return appendCopies(this.deps, target, history, sources, library.access?.length ? { access: [account] } : {});
+    return appendDatasetCopies(
+      this.deps,
+      target,
+      history,
+      sources,
+      library.access?.length ? { access: [account] } : {},
+    );
   }
 
   private rejectLocalOnly(source: AccountView | undefined, library: AccountView): void {
@@ -371,7 +406,12 @@ export class Libraries {
     if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw libraryErrors('local-only');
   }
 
-  private async write(reader: Reader, owner: AccountView, id: string, change: LibraryChange): Promise<OwnedLibrary> {
+  private async write(
+    reader: AccessRequester,
+    owner: AccountView,
+    id: string,
+    change: LibraryChange,
+  ): Promise<LibraryWithView> {
     const name = change.name === undefined ? {} : { name: requireName('library', change.name) };
     const fields = definedFields({ ...change, ...name });
     const { add, modify, manage } = change;
@@ -382,7 +422,7 @@ export class Libraries {
       if (record.deleted && change.deleted === undefined) {
         throw libraryErrors('deleted', { what: 'library', name: record.name });
       }
-      const drafts: Draft[] = [];
+      const drafts: DraftEntry[] = [];
       if (Object.keys(fields).length > 0) drafts.push({ type: 'library.updated', payload: { ...fields, id } });
       if (Object.keys(ofRoot).length > 0) {
         drafts.push({ type: 'library_folder.updated', payload: { ...ofRoot, id: record.root } });
@@ -395,11 +435,11 @@ export class Libraries {
   private folderDraft(
     now: AccountView,
     id: string,
-    { view, library, folder }: OwnedFolder,
+    { view, library, folder }: LibraryFolderWithView,
     given: { name: string; description?: string | undefined },
     parent = folder.id,
-  ): Draft {
-    if (pathOf(view, folder).length >= DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
+  ): DraftEntry {
+    if (getLibraryFolderPath(view, folder).length >= DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
     if ([...now.list('libraryFolder')].length >= FOLDERS_MAX) {
       throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
     }
@@ -414,14 +454,14 @@ export class Libraries {
 }
 
 /** Returns a folder with its library. Undefined if the folder is unknown or its library has not reached this node. */
-export function folderIn(view: AccountView, id: string): OwnedFolder | undefined {
+export function findLibraryFolder(view: AccountView, id: string): LibraryFolderWithView | undefined {
   const folder = view.get('libraryFolder', id);
   const library = folder && view.get('library', folder.library);
   return folder && library && { view, library, folder };
 }
 
 /** Returns the chain of folders from the library's root to the given folder. */
-export function pathOf(view: AccountView, folder: LibraryFolderRecord): LibraryFolderRecord[] {
+export function getLibraryFolderPath(view: AccountView, folder: LibraryFolderRecord): LibraryFolderRecord[] {
   const path = [folder];
   for (let at = folder; at.parent !== undefined && path.length <= DEPTH_MAX; ) {
     const above = view.get('libraryFolder', at.parent);
@@ -433,7 +473,7 @@ export function pathOf(view: AccountView, folder: LibraryFolderRecord): LibraryF
 }
 
 /** Groups an account's library folders by the id of their parent folder. */
-export function foldersByParent(view: AccountView): Map<string, LibraryFolderRecord[]> {
+export function groupFoldersByParent(view: AccountView): Map<string, LibraryFolderRecord[]> {
   const found = new Map<string, LibraryFolderRecord[]>();
   for (const folder of view.list('libraryFolder')) {
     if (folder.parent === undefined) continue;
@@ -444,9 +484,9 @@ export function foldersByParent(view: AccountView): Map<string, LibraryFolderRec
   return found;
 }
 
-function rejectDeleted({ view, library, folder }: OwnedFolder): void {
+function rejectDeleted({ view, library, folder }: LibraryFolderWithView): void {
   if (library.deleted) throw libraryErrors('deleted', { what: 'library', name: library.name });
-  const deleted = pathOf(view, folder).find((one) => one.deleted);
+  const deleted = getLibraryFolderPath(view, folder).find((one) => one.deleted);
   if (deleted) throw libraryErrors('deleted', { what: 'folder', name: deleted.name });
 }
 

@@ -1,9 +1,9 @@
 /** Finds the logs that hold a library, updates their copies at this node, and joins them into one view. */
-import { EVERYBODY } from '../../../protocol/account/kind.js';
-import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
+import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { joinLibrary, type LibraryView } from './library-view.js';
+import { createLibraryView, type LibraryView } from './library-view.js';
 
 /**
  * Node services needed for libraries that span several logs. Without them, a library is entirely in its owner's log.
@@ -54,7 +54,7 @@ export class LibraryFinder {
 
   private async listed(): Promise<{ id: string; account: string }[]> {
     const listed = [];
-    for await (const one of this.deps.log.listedFor?.(EVERYBODY, 'library') ?? []) {
+    for await (const one of this.deps.log.listedFor?.(PUBLISHED_INDEX_KEY, 'library') ?? []) {
       if (listed.push(one) >= LISTED_MAX) break;
     }
     return listed;
@@ -81,7 +81,9 @@ export class LibraryFinder {
   private async join(libraries: { id: string; account: string }[]): Promise<LibraryView[]> {
     const views: LibraryView[] = [];
     for (const { id, account } of libraries) {
-      const view = joinLibrary(id, await this.partsOf(id, account), (one) => this.deps.libraryHost?.institutionOf(one));
+      const view = createLibraryView(id, await this.partsOf(id, account), (one) =>
+        this.deps.libraryHost?.institutionOf(one),
+      );
       if (view !== undefined) views.push(view);
     }
     return views;
@@ -95,7 +97,7 @@ export class LibraryFinder {
     for (const account of accounts) {
       const part = await log.view(account);
       parts.push(part);
-      const link = part.get('libraryLink', libraryLinkId(library, account));
+      const link = part.get('libraryLink', deriveLibraryLinkId(library, account));
       if (link?.curator !== undefined) accounts.add(link.curator);
     }
     return parts;
@@ -103,18 +105,18 @@ export class LibraryFinder {
 }
 
 /** Returns the ids of the libraries that may contain a record. Empty for a record in one of the account's histories. */
-export function librariesAround(view: AccountView, id: string): string[] {
+export function getCandidateLibraryIds(view: AccountView, id: string): string[] {
   if (view.get('library', id)) return [id];
   const item = view.get('dataset', id) ?? view.get('collection', id) ?? view.get('job', id);
   const folder = view.get('libraryFolder', item?.history ?? id);
   if (folder !== undefined) return [folder.library];
   if (item === undefined || view.get('history', item.history)) return [];
   // The item's folder is in another log, so the item may be in any library that this log is linked to.
-  return librariesIn(view);
+  return getLibraryIdsInLog(view);
 }
 
 /** Returns the ids of the libraries of which the account's log holds a part. */
-export function librariesIn(view: AccountView): string[] {
+export function getLibraryIdsInLog(view: AccountView): string[] {
   const linked = Array.from(view.list('libraryLink'), ({ library }) => library);
   return [...new Set([...Array.from(view.list('library'), ({ id }) => id), ...linked])];
 }

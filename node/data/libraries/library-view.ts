@@ -4,12 +4,12 @@
  * visible from the other accounts.
  */
 import {
+  deriveLibraryLinkId,
   EDITABLE_FIELDS,
   type EditableField,
   type FieldEdit,
-  libraryLinkId,
 } from '../../../protocol/account/kinds/library-parts.js';
-import type { AccountView, RecordKind, Records } from '../../../protocol/account/records.js';
+import type { AccountView, RecordKind, RecordsByKind } from '../../../protocol/account/records.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 
 export class LibraryView implements AccountView {
@@ -32,7 +32,9 @@ export class LibraryView implements AccountView {
 
   /** Whether logs other than the library owner's contain additions or edits. */
   get hasContributions(): boolean {
-    return this.parts.some((part) => part.get('libraryLink', libraryLinkId(this.library, part.account))?.contributes);
+    return this.parts.some(
+      (part) => part.get('libraryLink', deriveLibraryLinkId(this.library, part.account))?.contributes,
+    );
   }
 
   /** Adds an account log to the library view, or replaces an older view of that log. */
@@ -72,7 +74,7 @@ export class LibraryView implements AccountView {
     return edits;
   }
 
-  get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined {
+  get<K extends RecordKind>(kind: K, id: string): RecordsByKind[K] | undefined {
     const holder = this.holderOf(kind, id);
     const record = holder?.get(kind, id);
     if (holder === undefined || record === undefined) return undefined;
@@ -87,7 +89,7 @@ export class LibraryView implements AccountView {
     };
   }
 
-  list<K extends RecordKind>(kind: K): Iterable<Records[K]> {
+  list<K extends RecordKind>(kind: K): Iterable<RecordsByKind[K]> {
     if (kind !== 'library' && kind !== 'libraryFolder') return this.curator.list(kind);
     return this.records(kind, this.union((part) => Array.from(part.list(kind), ({ id }) => id)).sort());
   }
@@ -139,7 +141,7 @@ export class LibraryView implements AccountView {
     return [...new Set(this.parts.flatMap(idsOf))];
   }
 
-  private records<K extends RecordKind>(kind: K, ids: string[]): Records[K][] {
+  private records<K extends RecordKind>(kind: K, ids: string[]): RecordsByKind[K][] {
     return ids.map((id) => this.get(kind, id)).filter((record) => record !== undefined);
   }
 }
@@ -148,7 +150,7 @@ export class LibraryView implements AccountView {
  * Joins the logs that hold a library into one view. Undefined if none has the library's own record. A user's log is
  * preferred to an institution's as the curator (owner).
  */
-export function joinLibrary(
+export function createLibraryView(
   library: string,
   parts: readonly AccountView[],
   institutionOf: (account: string) => string | undefined,
@@ -165,7 +167,7 @@ export function joinLibrary(
  * Returns the view with `account` set to the account that really holds the dataset. A copy can only share a job within
  * that account.
  */
-export function asHolderOf(view: AccountView, dataset: string): AccountView {
+export function getViewAsDatasetOwner(view: AccountView, dataset: string): AccountView {
   const account = view instanceof LibraryView ? view.holderOf('dataset', dataset)?.account : undefined;
   return account === undefined || account === view.account
     ? view

@@ -2,9 +2,9 @@
  * Chooses the log for a change to a library, so that no change depends on another node. The caller has checked the
  * permissions. A change goes to the curator's log if this node can write it, and otherwise to the institution's or the user's.
  */
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView, RecordKind } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -55,7 +55,7 @@ export class LibraryWriter {
     if (!(view instanceof LibraryView)) return view;
     const chosen = this.logFor(view, user);
     const account = isInstitutionLog(chosen) ? user : chosen;
-    return (await this.deps.log.append(account, (now) => contributionLink(view, now))).view;
+    return (await this.deps.log.append(account, (now) => buildLibraryLinkDrafts(view, now))).view;
   }
 
   /** Returns a substitute account log through which any service can add to the library as if it were one account. */
@@ -99,7 +99,7 @@ export class LibraryWriter {
         if (!isStillChosen) return [];
         const built = build(view);
         const { drafts, also } = Array.isArray(built) ? { drafts: built, also: [] } : built;
-        const link = drafts.length > 0 ? contributionLink(view, now) : [];
+        const link = drafts.length > 0 ? buildLibraryLinkDrafts(view, now) : [];
         return { drafts: [...link, ...drafts.map((draft) => this.toEditIfNeeded(view, account, draft))], also };
       });
       if (isStillChosen) return { entries, view };
@@ -109,7 +109,7 @@ export class LibraryWriter {
   /**
    * Converts a record update to a `library.edited` entry, unless writing the update to this log has the same effect.
    */
-  private toEditIfNeeded(view: LibraryView, account: string, draft: Draft): Draft {
+  private toEditIfNeeded(view: LibraryView, account: string, draft: DraftEntry): DraftEntry {
     const kind = EDITED_KINDS[draft.type];
     const id = String(draft.payload.id);
     const holder = kind && view.holderOf(kind, id);
@@ -140,9 +140,9 @@ function isDisabled(view: AccountView): boolean {
  * Builds the `library.linked` entry through which readers find a log's contributions. Empty if it is unnecessary or
  * exists.
  */
-export function contributionLink(view: Pick<LibraryView, 'library' | 'account'>, log: AccountView): Draft[] {
-  const id = libraryLinkId(view.library, log.account);
+export function buildLibraryLinkDrafts(view: Pick<LibraryView, 'library' | 'account'>, log: AccountView): DraftEntry[] {
+  const id = deriveLibraryLinkId(view.library, log.account);
   const curator = isInstitutionLog(view.account) ? undefined : view.account;
   if (log.account === curator || log.get('libraryLink', id)?.contributes) return [];
-  return [draftOf('library.linked', { id, library: view.library, curator, contributes: true })];
+  return [createDraftEntry('library.linked', { id, library: view.library, curator, contributes: true })];
 }

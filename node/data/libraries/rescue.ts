@@ -1,46 +1,51 @@
 /**
  * Moves library records out of an account log that is about to be erased. A repeated run copies only what is missing.
  */
-import { draftOf } from '../../../protocol/account/entries.js';
-import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import { libraryErrors } from './errors.js';
-import { LibraryFinder, librariesIn } from './library-finder.js';
-import { contributionLink, type LibraryWriterDeps } from './library-writer.js';
-import { appendInBatches, editCopies, libraryTransfer, type TransferFilter } from './transfer.js';
+import { getLibraryIdsInLog, LibraryFinder } from './library-finder.js';
+import { buildLibraryLinkDrafts, type LibraryWriterDeps } from './library-writer.js';
+import {
+  appendInBatches,
+  generateLibraryTransfer,
+  generateMissingLibraryEdits,
+  type LibraryTransferFilter,
+} from './transfer.js';
 
 /**
  * Transfers a user's libraries to `heir`, and the user's contributions to other libraries to the institution's log.
  * @throws `libraries/not-ready` while an upload runs; `libraries/not-found` if a library's other logs cannot be fetched
  */
-export async function rescueLibraries(
+export async function moveLibrariesBeforeErasure(
   deps: LibraryWriterDeps,
   account: string,
   heir: string | undefined,
 ): Promise<void> {
   const { log, libraryHost } = deps;
   const from = await log.view(account);
-  for (const library of librariesIn(from)) {
+  for (const library of getLibraryIdsInLog(from)) {
     const isCurated = from.get('library', library) !== undefined;
     const target = isCurated ? heir : libraryHost?.ownInstitution();
     const view = await new LibraryFinder(deps).open(library, account, 0);
     if (view === undefined || target === undefined) throw libraryErrors('not-found', { what: 'library', id: library });
     const to = await log.view(target);
-    const includes: TransferFilter = (kind, id) => {
+    const includes: LibraryTransferFilter = (kind, id) => {
       const copied = to.get(kind, id)?.writtenAt ?? -1;
       if (isCurated) return (from.get(kind, id)?.writtenAt ?? -1) > copied;
       return view.holderOf(kind, id)?.account === account;
     };
     const link = isCurated
-      ? [draftOf('library.linked', { id: libraryLinkId(library, target), library })]
-      : contributionLink(view, to);
+      ? [createDraftEntry('library.linked', { id: deriveLibraryLinkId(library, target), library })]
+      : buildLibraryLinkDrafts(view, to);
     // All entries are built first, so that an unfinished upload stops the transfer before it has begun.
     const records = [
-      ...libraryTransfer(view, isCurated ? target : view.account, {
+      ...generateLibraryTransfer(view, isCurated ? target : view.account, {
         into: target,
         library,
         includes,
       }),
     ];
-    await appendInBatches(log, target, [link, ...records, ...editCopies(view, to)]);
+    await appendInBatches(log, target, [link, ...records, ...generateMissingLibraryEdits(view, to)]);
   }
 }

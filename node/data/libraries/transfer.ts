@@ -1,13 +1,13 @@
 /** The entries that copy libraries into another log. Ids stay the same, so that links and scripts keep working. */
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { type AccountView, hidOf, type RecordKind } from '../../../protocol/account/records.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { type AccountView, getHistoryItemNumber, type RecordKind } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { decode, encode } from '../../../protocol/wire/rpc.js';
-import { withFileDrafts } from '../datasets/content-files.js';
-import { copyDraft } from '../datasets/copies.js';
-import { JobLinks } from '../provenance/job-links.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { decodeJsonMessage, encodeJsonMessage } from '../../../protocol/wire/rpc.js';
+import { splitLongFileLists } from '../datasets/content-files.js';
+import { buildDatasetCopyDraft } from '../datasets/copies.js';
+import { CopyProvenanceLinker } from '../provenance/job-links.js';
 import { libraryErrors } from './errors.js';
 import type { LibraryView } from './library-view.js';
 
@@ -16,20 +16,24 @@ type Permissions = { [P in (typeof PERMISSIONS)[number]]?: string[] | undefined 
 
 const ENTRIES_PER_APPEND = 200;
 
-export type TransferFilter = (kind: RecordKind, id: string) => boolean;
+export type LibraryTransferFilter = (kind: RecordKind, id: string) => boolean;
 
 interface TransferOptions {
   /** Id of the log that receives the entries. Defaults to that of the new library owner, `to`. */
   into?: string;
   library?: string;
-  includes?: TransferFilter;
+  includes?: LibraryTransferFilter;
 }
 
 /**
  * Generates the entries that copy libraries to another log, one record at a time. The entries are idempotent.
  * @throws `libraries/not-ready`
  */
-export function* libraryTransfer(from: AccountView, to: string, options: TransferOptions = {}): Iterable<Draft[]> {
+export function* generateLibraryTransfer(
+  from: AccountView,
+  to: string,
+  options: TransferOptions = {},
+): Iterable<DraftEntry[]> {
   const { into = to, library: only, includes = () => true } = options;
   const usedRoles = new Set<string>();
   const replaceOwner = (ids: readonly string[]) => [...new Set(ids.map((id) => (id === from.account ? to : id)))];
@@ -47,16 +51,16 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
     if ((only ?? record.id) !== record.id || !includes('library', record.id)) continue;
     const { id, createdAt, root, name, description, synopsis, deleted } = record;
     const fields = { id, createdAt, root, name, description, synopsis, deleted };
-    yield [draftOf('library.created', { ...fields, ...permissionsOf(record) })];
+    yield [createDraftEntry('library.created', { ...fields, ...permissionsOf(record) })];
   }
   for (const folder of from.list('libraryFolder')) {
     const { id, createdAt, library, parent, name, description, deleted } = folder;
     const fields = { id, createdAt, library, parent, name, description, deleted };
     if ((only ?? library) !== library) continue;
     if (includes('libraryFolder', id))
-      yield [draftOf('library_folder.created', { ...fields, ...permissionsOf(folder) })];
+      yield [createDraftEntry('library_folder.created', { ...fields, ...permissionsOf(folder) })];
     // Jobs that contributors copied into the folder move with it. The former owner's own jobs are not transferred.
-    const links = new JobLinks(from, {
+    const links = new CopyProvenanceLinker(from, {
       account: into,
       history: id,
       mayRead: (kind, job) => kind === 'job' && from.get(kind, job)?.history === id,
@@ -66,8 +70,14 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
       yield [];
       const dataset = from.get('dataset', item);
       if (dataset === undefined || !includes('dataset', item)) continue;
-      const place = { id: dataset.id, history: id, hid: hidOf(dataset), at: dataset.createdAt, sharesJob: false };
-      const copy = dataset.purged ? undefined : copyDraft(from, dataset, place);
+      const place = {
+        id: dataset.id,
+        history: id,
+        hid: getHistoryItemNumber(dataset),
+        at: dataset.createdAt,
+        sharesJob: false,
+      };
+      const copy = dataset.purged ? undefined : buildDatasetCopyDraft(from, dataset, place);
       if (copy === undefined && (dataset.purged || dataset.deleted)) continue;
       if (copy === undefined) throw libraryErrors('not-ready', { name: dataset.name });
       const { copiedFrom: _itself, ...copied } = copy.payload;
@@ -77,7 +87,7 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
       // Preserve `copiedFrom`, so that restricting the original dataset still affects this copy.
       if (dataset.copiedFrom !== undefined) payload.copiedFrom = dataset.copiedFrom;
       if (dataset.message !== undefined) payload.message = dataset.message;
-      yield [...withFileDrafts([links.dataset(dataset, { type: copy.type, payload })])];
+      yield [...splitLongFileLists([links.dataset(dataset, { type: copy.type, payload })])];
     }
     const jobs = [...links.jobDrafts()];
     if (jobs.length > 0) yield jobs;
@@ -85,12 +95,12 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
   for (const { id, createdAt, users } of from.list('role')) {
     // Use a generic name, because the role's name may contain the former owner's e-mail address.
     const role = { id, createdAt, name: 'Sharing role', users: replaceOwner(users) };
-    if (usedRoles.has(id)) yield [draftOf('role.created', role)];
+    if (usedRoles.has(id)) yield [createDraftEntry('role.created', role)];
   }
 }
 
 /** The ids of a library, its folders and its datasets. */
-export function* libraryRecords(view: LibraryView): Iterable<string> {
+export function* iterateLibraryRecordIds(view: LibraryView): Iterable<string> {
   yield view.library;
   for (const { id, library } of view.list('libraryFolder')) {
     if (library === view.library) yield* [id, ...view.itemIds(id, 'dataset')];
@@ -101,8 +111,8 @@ export function* libraryRecords(view: LibraryView): Iterable<string> {
  * Generates the current library edits that a log lacks. They keep their revisions, so a copy never overrides a later
  * edit.
  */
-export function* editCopies(view: LibraryView, to: AccountView): Iterable<Draft[]> {
-  for (const id of libraryRecords(view)) {
+export function* generateMissingLibraryEdits(view: LibraryView, to: AccountView): Iterable<DraftEntry[]> {
+  for (const id of iterateLibraryRecordIds(view)) {
     const known = to.get('libraryEdit', id);
     yield [...view.editsOf(id)]
       .filter(([field, { revision }]) => revision > (known?.[field]?.revision ?? -1))
@@ -110,20 +120,23 @@ export function* editCopies(view: LibraryView, to: AccountView): Iterable<Draft[
   }
 }
 
-export function wrapped({ type, payload }: Draft): Draft {
+export function wrapAsLibraryCopy({ type, payload }: DraftEntry): DraftEntry {
   // Encoding removes the fields that are undefined, which a JSON object must not have.
-  return draftOf('library.copied', { type, payload: decode('log', encode(payload)) as JsonObject });
+  return createDraftEntry('library.copied', {
+    type,
+    payload: decodeJsonMessage('log', encodeJsonMessage(payload)) as JsonObject,
+  });
 }
 
 /** Appends entries in batches, never splitting the entries of one record. */
 export async function appendInBatches(
   log: Pick<AccountLog, 'append'>,
   account: string,
-  records: Iterable<Draft[]>,
+  records: Iterable<DraftEntry[]>,
   signal?: AbortSignal,
 ): Promise<void> {
-  const slices = new Slices('copying a library');
-  let batch: Draft[] = [];
+  const slices = new EventLoopYielder('copying a library');
+  let batch: DraftEntry[] = [];
   const flush = async () => {
     if (batch.length > 0) await log.append(account, () => batch);
     batch = [];

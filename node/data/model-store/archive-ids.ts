@@ -1,5 +1,5 @@
 /** Maps the keys by which an archive's jobs refer to datasets, collections and elements to new ids. No I/O. */
-import { innerCollectionId } from '../collections/collection-drafts.js';
+import { deriveNestedCollectionId } from '../collections/collection-drafts.js';
 import type { ItemKind } from '../provenance/lineage.js';
 import type { CollectionAttributes, CollectionTree, DatasetAttributes } from './attributes.js';
 
@@ -21,12 +21,12 @@ export interface ArchiveIds {
 }
 
 /** Returns a dataset's archive key, followed by those of its originals. Galaxy 19.01 refers to a dataset by its hid. */
-export function datasetKeys(one: DatasetAttributes): Key[] {
+export function getDatasetArchiveKeys(one: DatasetAttributes): Key[] {
   if (one.encoded_id == null) return [one.hid, one.uuid];
   return [one.encoded_id, ...(one.copied_from_history_dataset_association_id_chain ?? [])];
 }
 
-export function collectionKeys(one: CollectionAttributes): Key[] {
+export function getCollectionArchiveKeys(one: CollectionAttributes): Key[] {
   return [one.encoded_id, ...(one.copied_from_history_dataset_collection_association_id_chain ?? [])];
 }
 
@@ -34,19 +34,19 @@ export function collectionKeys(one: CollectionAttributes): Key[] {
  * Builds the maps from archive keys to new ids, given the items by new id. Yields after each item so the caller can
  * pause.
  */
-export function* archiveIds(
+export function* mapArchiveKeysToIds(
   datasets: ReadonlyMap<string, DatasetAttributes>,
   collections: ReadonlyMap<string, CollectionAttributes>,
 ): Generator<undefined, Required<ArchiveIds>> {
   const ids = {
-    datasets: yield* byKey(datasets, datasetKeys),
-    collections: yield* byKey(collections, collectionKeys),
+    datasets: yield* byKey(datasets, getDatasetArchiveKeys),
+    collections: yield* byKey(collections, getCollectionArchiveKeys),
     inner: new Map<string, string>(),
     elements: new Map<string, ArchiveElement>(),
   };
   function* visit({ elements }: CollectionTree, parent: string): Generator<undefined> {
     for (const { encoded_id: key, element_identifier: identifier, hda, child_collection: child } of elements ?? []) {
-      const id = child ? innerCollectionId(parent, identifier) : ids.datasets.get(String(hda?.encoded_id));
+      const id = child ? deriveNestedCollectionId(parent, identifier) : ids.datasets.get(String(hda?.encoded_id));
       if (id === undefined) continue;
       if (key != null) ids.elements.set(String(key), { kind: child ? 'collection' : 'dataset', id, identifier });
       if (child?.encoded_id != null) ids.inner.set(String(child.encoded_id), id);

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { sampleSheet } from '../../../protocol/account/kinds/collection.js';
 
-export const FILES = {
+export const MODEL_STORE_FILES = {
   version: 'export_attrs.txt',
   history: 'history_attrs.txt',
   datasets: 'datasets_attrs.txt',
@@ -22,10 +22,10 @@ export const FILES = {
 
 export const EXPORT_VERSION = '2';
 /** Galaxy's prefix for the output name of a dataset that was discovered after the run. */
-export const DISCOVERED_OUTPUT = '__new_primary_file_';
+export const DISCOVERED_OUTPUT_PREFIX = '__new_primary_file_';
 /** Maximum nesting depth of an imported collection. */
 const DEPTH_MAX = 6;
-export const ITEMS_MAX = 10_000;
+export const MODEL_STORE_ITEMS_MAX = 10_000;
 /** Schema of an imported hid. It is capped because new items are numbered from the highest hid. */
 const hid = z.number().int().positive().max(1_000_000_000).nullish();
 
@@ -38,9 +38,9 @@ const time = z.string().max(100).nullish();
 const tags = z.union([z.array(z.string()), z.record(z.string(), z.string().nullable())]).nullish();
 
 const key = z.union([z.string(), z.number()]);
-const keys = z.array(key.nullable()).max(ITEMS_MAX).nullish();
+const keys = z.array(key.nullable()).max(MODEL_STORE_ITEMS_MAX).nullish();
 
-export const historyAttributes = z.looseObject({
+export const archivedHistorySchema = z.looseObject({
   encoded_id: key.nullish(),
   name: text,
   annotation: text,
@@ -51,7 +51,7 @@ export const historyAttributes = z.looseObject({
 
 const named = z.looseObject({ encoded_id: key.nullish() }).nullish();
 
-export const datasetAttributes = z.looseObject({
+export const archivedDatasetSchema = z.looseObject({
   /** Galaxy's class name for the dataset. If omitted, it is a history dataset. */
   model_class: text,
   encoded_id: key.nullish(),
@@ -122,11 +122,11 @@ function collectionTree(depth: number): z.ZodType<CollectionTree> {
     encoded_id: key.nullish(),
     column_definitions: sampleSheet.shape.columns.nullish(),
     type: z.string().max(255),
-    elements: z.array(element).max(ITEMS_MAX).nullish(),
+    elements: z.array(element).max(MODEL_STORE_ITEMS_MAX).nullish(),
   });
 }
 
-export const collectionAttributes = z.looseObject({
+export const archivedCollectionSchema = z.looseObject({
   encoded_id: key.nullish(),
   hid,
   history_encoded_id: key.nullish(),
@@ -144,12 +144,12 @@ const mapping = z
     z.string(),
     z
       .array(z.union([z.string(), z.number()]).nullable())
-      .max(ITEMS_MAX)
+      .max(MODEL_STORE_ITEMS_MAX)
       .nullable(),
   )
   .nullish();
 
-export const jobAttributes = z.looseObject({
+export const archivedJobSchema = z.looseObject({
   encoded_id: key.nullish(),
   tool_id: z.string().max(255).nullish(),
   tool_version: z.string().max(255).nullish(),
@@ -176,9 +176,9 @@ export const jobAttributes = z.looseObject({
 });
 
 /** Schema of the ordered list of jobs created by mapping one tool over a collection. */
-export const implicitAttributes = z.looseObject({
+export const implicitJobsAttributes = z.looseObject({
   encoded_id: key.nullish(),
-  jobs: z.array(key.nullable()).max(ITEMS_MAX).nullish(),
+  jobs: z.array(key.nullable()).max(MODEL_STORE_ITEMS_MAX).nullish(),
 });
 
 export interface FolderAttributes {
@@ -205,16 +205,16 @@ function folderAttributes(depth: number): z.ZodType<FolderAttributes> {
     deleted: z.boolean().nullish(),
     folders: z
       .array(depth > 0 ? folderAttributes(depth - 1) : z.never())
-      .max(ITEMS_MAX)
+      .max(MODEL_STORE_ITEMS_MAX)
       .nullish(),
     datasets: z
       .array(z.looseObject({ name: text, ldda: named }))
-      .max(ITEMS_MAX)
+      .max(MODEL_STORE_ITEMS_MAX)
       .nullish(),
   });
 }
 
-export const libraryAttributes = z.looseObject({
+export const archivedLibrarySchema = z.looseObject({
   name: text,
   description: text,
   synopsis: text,
@@ -255,15 +255,15 @@ export interface StepAttributes {
     | null
     | undefined;
   /** The step's subworkflow invocation. Galaxy does not export this field, and ignores it on import. */
-  subworkflow_invocation?: RunAttributes | null | undefined;
+  subworkflow_invocation?: WorkflowRunAttributes | null | undefined;
 }
 const run = z.looseObject(invocationFields);
-export type RunAttributes = z.output<typeof run> & { steps?: StepAttributes[] | null | undefined };
+export type WorkflowRunAttributes = z.output<typeof run> & { steps?: StepAttributes[] | null | undefined };
 
 /** Maximum nesting depth of imported subworkflow invocations. */
 const RUNS_DEPTH_MAX = 10;
 
-function runAttributes(depth: number): z.ZodType<RunAttributes> {
+function runAttributes(depth: number): z.ZodType<WorkflowRunAttributes> {
   return run.extend({
     steps: ofSteps({
       action: z.unknown(),
@@ -278,16 +278,16 @@ function runAttributes(depth: number): z.ZodType<RunAttributes> {
   });
 }
 
-export const invocationAttributes = z.intersection(
+export const archivedInvocationSchema = z.intersection(
   runAttributes(RUNS_DEPTH_MAX),
   /** `workflow` is the name of the workflow's file in the archive, without the extension. */
   z.looseObject({ workflow: z.string().max(1024) }),
 );
 
-export type ImplicitAttributes = z.output<typeof implicitAttributes>;
-export type LibraryAttributes = z.output<typeof libraryAttributes>;
-export type InvocationAttributes = z.output<typeof invocationAttributes>;
-export type JobAttributes = z.output<typeof jobAttributes>;
-export type HistoryAttributes = z.output<typeof historyAttributes>;
-export type DatasetAttributes = z.output<typeof datasetAttributes>;
-export type CollectionAttributes = z.output<typeof collectionAttributes>;
+export type ImplicitJobsAttributes = z.output<typeof implicitJobsAttributes>;
+export type LibraryAttributes = z.output<typeof archivedLibrarySchema>;
+export type InvocationAttributes = z.output<typeof archivedInvocationSchema>;
+export type JobAttributes = z.output<typeof archivedJobSchema>;
+export type HistoryAttributes = z.output<typeof archivedHistorySchema>;
+export type DatasetAttributes = z.output<typeof archivedDatasetSchema>;
+export type CollectionAttributes = z.output<typeof archivedCollectionSchema>;

@@ -7,16 +7,23 @@ import {
   type AccountView,
   type CollectionRecord,
   type DatasetRecord,
+  getLastChangeTime,
   type JobRecord,
-  lastChange,
 } from '../../../protocol/account/records.js';
 import { GALAXY_VERSION } from '../../version.js';
-import { collectionsIn, madeParts } from '../collections/places.js';
-import { withoutNodePaths } from '../datasets/command-line.js';
-import { isUpload } from '../datasets/job-state.js';
-import { type Rename, redactedJob, renamedJob } from '../provenance/job-references.js';
-import { Counterparts, type Item, itemOf, lineageOf, type MayRead, makerOf } from '../provenance/lineage.js';
-import { DISCOVERED_OUTPUT } from './attributes.js';
+import { iterateJobProducedParts, iterateNestedCollections } from '../collections/traversal.js';
+import { redactNodePaths } from '../datasets/command-line.js';
+import { isUploadJob } from '../datasets/job-state.js';
+import { type ItemIdMapper, redactJob, remapJobItemIds } from '../provenance/job-references.js';
+import {
+  findHistoryItem,
+  findProducingJob,
+  getCopyLineage,
+  type HistoryItemRecord,
+  type ReadPermissionCheck,
+  RelatedCopyIndex,
+} from '../provenance/lineage.js';
+import { DISCOVERED_OUTPUT_PREFIX } from './attributes.js';
 
 interface ExportedJob {
   record: JobRecord;
@@ -27,7 +34,7 @@ interface ExportedJob {
 }
 
 export class ExportedJobs {
-  private readonly items: Counterparts;
+  private readonly items: RelatedCopyIndex;
   private readonly jobs = new Map<string, ExportedJob>();
   /** Job ids of each run that was mapped over a collection, keyed by the first job's id. */
   private readonly runs = new Map<string, string[]>();
@@ -38,9 +45,9 @@ export class ExportedJobs {
   /** `mayRead` is given if the archive is for a user other than the owner. */
   constructor(
     private readonly view: AccountView,
-    private readonly mayRead?: MayRead,
+    private readonly mayRead?: ReadPermissionCheck,
   ) {
-    this.items = new Counterparts(view);
+    this.items = new RelatedCopyIndex(view);
   }
 
   addJob(id: string): ExportedJob | undefined {
@@ -51,20 +58,20 @@ export class ExportedJobs {
 
   addDataset(record: DatasetRecord): void {
     this.items.add(record.id);
-    const producer = makerOf(this.view, record);
+    const producer = findProducingJob(this.view, record);
     const job = producer && this.addJob(producer.job);
     job?.datasets.push({ id: record.id, output: producer?.output });
   }
 
   *addCollection(record: CollectionRecord): Generator<void> {
-    for (const { id, job, elements } of collectionsIn(this.view, record)) {
+    for (const { id, job, elements } of iterateNestedCollections(this.view, record)) {
       this.items.add(id);
       if (job !== undefined) this.addJob(job);
       for (const element of elements) this.outer.set(element.id, record.id);
       yield;
     }
     if (!record.implicit) return;
-    const parts = [...madeParts(this.view, record)];
+    const parts = [...iterateJobProducedParts(this.view, record)];
     const jobs = parts.flatMap(({ job }) => this.addJob(job ?? '') ?? []);
     const output = parts[0]?.output;
     if (jobs[0] === undefined || output === undefined || jobs.length < parts.length) return;
@@ -77,12 +84,12 @@ export class ExportedJobs {
   }
 
   /** Returns the ids of the other items in the archive from which this item was copied. */
-  originalsOf(item: Item): string[] {
+  originalsOf(item: HistoryItemRecord): string[] {
     const ancestors = new Set([item.id]);
-    // Unlike `lineageOf`, this loop also follows the copies made by collection operations.
+    // Unlike `getCopyLineage`, this loop also follows the copies made by collection operations.
     for (const id of ancestors) {
-      const original = itemOf(this.view, id)?.copiedFrom;
-      for (const one of original && itemOf(this.view, original) ? [original] : lineageOf(this.view, id))
+      const original = findHistoryItem(this.view, id)?.copiedFrom;
+      for (const one of original && findHistoryItem(this.view, original) ? [original] : getCopyLineage(this.view, id))
         ancestors.add(one);
     }
     return [...new Set([...ancestors].flatMap((id) => this.items.find(id) ?? []))].filter((id) => id !== item.id);
@@ -111,19 +118,19 @@ export class ExportedJobs {
    * exported with content.
    */
   *lines(wanted: ReadonlySet<string>): Iterable<JsonObject> {
-    const rename: Rename = (_, id) => this.items.find(id);
-    const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: lastChange(job.record) }));
+    const rename: ItemIdMapper = (_, id) => this.items.find(id);
+    const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: getLastChangeTime(job.record) }));
     for (const { job } of ordered.sort((a, b) => a.at - b.at)) {
       const record = this.mayRead
-        ? redactedJob(job.record, rename, this.mayRead, this.items.identifiers)
-        : renamedJob(job.record, rename);
+        ? redactJob(job.record, rename, this.mayRead, this.items.identifiers)
+        : remapJobItemIds(job.record, rename);
       // Console output can quote the deleted or hidden data that the archive leaves out.
       if (record.outcome && job.datasets.length > 0 && !job.datasets.some(({ id }) => wanted.has(id))) {
         record.outcome = { ...record.outcome, stdout: '', stderr: '', message: '', commandLine: '' };
       }
       yield this.serializeJob({
         ...job,
-        record: this.mayRead && isUpload(record) ? { ...record, params: {} } : record,
+        record: this.mayRead && isUploadJob(record) ? { ...record, params: {} } : record,
       });
     }
   }
@@ -150,21 +157,21 @@ export class ExportedJobs {
       state: outcome?.state ?? 'new',
       info: outcome?.message ?? null,
       traceback: null,
-      command_line: withoutNodePaths(outcome?.commandLine ?? ''),
+      command_line: redactNodePaths(outcome?.commandLine ?? ''),
       stdout: outcome?.stdout ?? '',
       stderr: outcome?.stderr ?? '',
       tool_stdout: outcome?.stdout ?? '',
       tool_stderr: outcome?.stderr ?? '',
       exit_code: outcome?.exitCode ?? null,
-      create_time: storeTime(job.createdAt),
-      update_time: storeTime(outcome?.endedAt ?? job.createdAt),
+      create_time: formatModelStoreTime(job.createdAt),
+      update_time: formatModelStoreTime(outcome?.endedAt ?? job.createdAt),
       params: job.params,
       input_dataset_mapping: inputs('dataset'),
       input_dataset_collection_mapping: inputs('collection'),
       input_dataset_collection_element_mapping: inputs('element'),
       output_dataset_mapping: outputs([
         ...datasets.map(({ id, output }, index): [string, string] => [
-          output ?? `${DISCOVERED_OUTPUT}output|${index}__`,
+          output ?? `${DISCOVERED_OUTPUT_PREFIX}output|${index}__`,
           id,
         ]),
         ...Object.entries(job.outputs),
@@ -175,6 +182,6 @@ export class ExportedJobs {
   }
 }
 
-export function storeTime(milliseconds: number): string {
+export function formatModelStoreTime(milliseconds: number): string {
   return new Date(milliseconds).toISOString().replace('T', ' ').replace('Z', '000');
 }

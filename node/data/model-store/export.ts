@@ -1,22 +1,22 @@
 /** Lists the members of a Galaxy-compatible history archive. No I/O: the caller streams the dataset content. */
 
-import { HASH_NAMES, mainFile } from '../../../protocol/account/entries.js';
+import { getPrimaryFile, HASH_NAMES } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type CollectionRecord,
+  getLastChangeTime,
   type HistoryRecord,
   type JobRecord,
-  lastChange,
 } from '../../../protocol/account/records.js';
-import { safeMemberPath } from '../../formats/archives/member-path.js';
-import { datasetsIn, NESTING_MAX, placesIn } from '../collections/places.js';
-import { fileName } from '../datasets/archive-paths.js';
-import { checksumsOf } from '../datasets/checksums.js';
-import type { DatasetFacts, ItemFacts } from '../datasets/facts.js';
-import type { MayRead } from '../provenance/lineage.js';
-import { EXPORT_VERSION, FILES } from './attributes.js';
-import { ExportedJobs, storeTime } from './export-jobs.js';
+import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
+import { COLLECTION_NESTING_MAX, iterateCollectionDatasets, listCollectionSlots } from '../collections/traversal.js';
+import { sanitizePathSegment } from '../datasets/archive-paths.js';
+import { getKnownChecksums } from '../datasets/checksums.js';
+import type { DatasetInfo, HistoryItemInfo } from '../datasets/item-info.js';
+import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { EXPORT_VERSION, MODEL_STORE_FILES } from './attributes.js';
+import { ExportedJobs, formatModelStoreTime } from './export-jobs.js';
 
 export interface ExportOptions {
   includeFiles: boolean;
@@ -26,19 +26,19 @@ export interface ExportOptions {
 
 export interface ExportScope extends ExportOptions {
   /** Read permission check, given if the archive is for a user other than the owner. */
-  mayRead?: MayRead | undefined;
+  mayRead?: ReadPermissionCheck | undefined;
   /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
-  isWanted?(item: ItemFacts): boolean;
+  isWanted?(item: HistoryItemInfo): boolean;
 }
 
 /** A file in an exported archive: generated text, or dataset content. `file` selects an extra file or an index. */
-export type StoreMember = { path: string; size: number } & (
+export type ModelStoreMember = { path: string; size: number } & (
   | { text: Buffer }
   | { dataset: string; file?: string; isIndex?: boolean }
 );
 
 /** An invocation's data in an export, apart from its datasets and collections. */
-export interface RunLines {
+export interface InvocationExportData {
   jobs: readonly JobRecord[];
   implicit: readonly JsonObject[];
   /** Serialises the invocation. `has` returns whether a dataset or collection is in the archive. */
@@ -48,19 +48,19 @@ export interface RunLines {
 /** Placeholder for the id of another history, which must not be revealed to the reader. */
 const OTHER_HISTORY = 'other';
 
-/** Builds the member list of a history archive. Yields after each item, for `Slices.run`. */
-export function* historyMemberSteps(
+/** Builds the member list of a history archive. Yields after each item, for `EventLoopYielder.run`. */
+export function* buildHistoryArchiveMembers(
   view: AccountView,
   history: HistoryRecord,
-  items: readonly ItemFacts[],
-  facts: (id: string) => DatasetFacts,
+  items: readonly HistoryItemInfo[],
+  facts: (id: string) => DatasetInfo,
   { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ExportScope,
-  run?: RunLines,
-): Generator<void, StoreMember[]> {
+  run?: InvocationExportData,
+): Generator<void, ModelStoreMember[]> {
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
   const isReadable = (id: string) => mayRead?.('dataset', id) ?? true;
   const collections: CollectionRecord[] = [];
-  const listed = new Map<string, DatasetFacts>();
+  const listed = new Map<string, DatasetInfo>();
   const wanted = new Set<string>();
   for (const item of items) {
     yield;
@@ -70,7 +70,7 @@ export function* historyMemberSteps(
   }
   for (const item of items) {
     if (item.kind !== 'collection' || (item.deleted && !isIncluded(item))) continue;
-    const inside = Array.from(datasetsIn(view, item.record), ({ id }) => id);
+    const inside = Array.from(iterateCollectionDatasets(view, item.record), ({ id }) => id);
     // Omit a partly readable collection, which would be mistaken for the complete one.
     if (!inside.every(isReadable)) continue;
     collections.push(item.record);
@@ -85,8 +85,8 @@ export function* historyMemberSteps(
   for (const { record } of datasets) yield jobs.addDataset(record);
   for (const record of collections) yield* jobs.addCollection(record);
   for (const { id } of run?.jobs ?? []) jobs.addJob(id);
-  const files: StoreMember[] = [];
-  const serialize = (one: DatasetFacts): JsonObject => {
+  const files: ModelStoreMember[] = [];
+  const serialize = (one: DatasetInfo): JsonObject => {
     const members = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...members);
     return {
@@ -96,30 +96,30 @@ export function* historyMemberSteps(
     };
   };
   const datasetList = yield* listMember(
-    FILES.datasets,
+    MODEL_STORE_FILES.datasets,
     datasets.filter(({ id }) => wanted.has(id)),
     serialize,
   );
   const provenanceList = yield* listMember(
-    FILES.provenance,
+    MODEL_STORE_FILES.provenance,
     datasets.filter(({ id }) => !wanted.has(id)),
     serialize,
   );
   const included = new Set([...datasets, ...collections].map(({ id }) => id));
-  const member = (path: string, value: unknown): StoreMember => {
+  const member = (path: string, value: unknown): ModelStoreMember => {
     const text = Buffer.from(JSON.stringify(value));
     return { path, size: text.length, text };
   };
   // Attribute files come first, so that a streaming reader can identify the data files.
   return [
-    member(FILES.version, { galaxy_export_version: EXPORT_VERSION }),
-    member(FILES.history, serializeHistory(view, history, { includeDeleted, includeHidden })),
+    member(MODEL_STORE_FILES.version, { galaxy_export_version: EXPORT_VERSION }),
+    member(MODEL_STORE_FILES.history, serializeHistory(view, history, { includeDeleted, includeHidden })),
     datasetList,
     ...(wanted.size < listed.size ? [provenanceList] : []),
-    yield* listMember(FILES.collections, collections, (record) => serializeCollection(view, record, jobs)),
-    yield* listMember(FILES.jobs, jobs.lines(wanted), (job) => job),
-    member(FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
-    ...(run ? [member(FILES.invocations, [run.invocation((id) => included.has(id))])] : []),
+    yield* listMember(MODEL_STORE_FILES.collections, collections, (record) => serializeCollection(view, record, jobs)),
+    yield* listMember(MODEL_STORE_FILES.jobs, jobs.lines(wanted), (job) => job),
+    member(MODEL_STORE_FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
+    ...(run ? [member(MODEL_STORE_FILES.invocations, [run.invocation((id) => included.has(id))])] : []),
     ...files,
   ];
 }
@@ -128,7 +128,7 @@ function* listMember<T>(
   path: string,
   items: Iterable<T>,
   serialize: (item: T) => JsonObject,
-): Generator<void, StoreMember> {
+): Generator<void, ModelStoreMember> {
   const lines: Buffer[] = [];
   for (const item of items) {
     lines.push(Buffer.from(`${lines.length > 0 ? ',' : ''}${JSON.stringify(serialize(item))}`));
@@ -139,7 +139,7 @@ function* listMember<T>(
 }
 
 /** Strips the content from a dataset that was not requested but is listed to connect the jobs. */
-function withoutContent(facts: DatasetFacts): DatasetFacts {
+function withoutContent(facts: DatasetInfo): DatasetInfo {
   const { annotation: _annotation, hashes: _hashes, ...record } = facts.record;
   return { ...facts, record, content: undefined, info: '', metadata: {}, state: 'discarded' };
 }
@@ -157,22 +157,22 @@ function serializeHistory(
     tags: tags ?? [],
     genome_build: genomeBuild ?? null,
     hid_counter: view.nextHid(id),
-    create_time: storeTime(createdAt),
-    update_time: storeTime(lastChange(record)),
+    create_time: formatModelStoreTime(createdAt),
+    update_time: formatModelStoreTime(getLastChangeTime(record)),
     includes_hidden_datasets: includeHidden,
     includes_deleted_datasets: includeDeleted,
   };
 }
 
-function filesOf({ id, record, content, extension, purged, state, staysAt }: DatasetFacts): StoreMember[] {
-  const main = mainFile(content);
+function filesOf({ id, record, content, extension, purged, state, staysAt }: DatasetInfo): ModelStoreMember[] {
+  const main = getPrimaryFile(content);
   if (purged || content === undefined || main === undefined || state === 'error' || staysAt !== undefined) return [];
-  const stem = `datasets/${fileName(record.name).slice(0, 60)}_${id}`;
+  const stem = `datasets/${sanitizePathSegment(record.name).slice(0, 60)}_${id}`;
   const extra = content.files.filter(({ role }) => role !== 'primary');
   return [
-    { path: `${stem}.${fileName(extension)}`, size: main.size, dataset: id },
+    { path: `${stem}.${sanitizePathSegment(extension)}`, size: main.size, dataset: id },
     ...extra.map(({ role, path, size }) => ({
-      path: safeMemberPath(role === 'extra' ? `${stem}_files/${path}` : `${stem}_${path}.dat`),
+      path: sanitizeArchivePath(role === 'extra' ? `${stem}_files/${path}` : `${stem}_${path}.dat`),
       size,
       dataset: id,
       file: path,
@@ -181,7 +181,7 @@ function filesOf({ id, record, content, extension, purged, state, staysAt }: Dat
   ];
 }
 
-function serializeDataset(facts: DatasetFacts, files: readonly StoreMember[]): JsonObject {
+function serializeDataset(facts: DatasetInfo, files: readonly ModelStoreMember[]): JsonObject {
   const { id, record, hid, content, extension, genomeBuild, info, metadata, deleted, visible, tags, state } = facts;
   const [primary] = files;
   const hasExtra = files.some((file) => 'file' in file && !file.isIndex);
@@ -204,13 +204,14 @@ function serializeDataset(facts: DatasetFacts, files: readonly StoreMember[]): J
     metadata: { ...metadata, dbkey: [genomeBuild] },
     metadata_deferred: false,
     dataset_uuid: record.uuid,
-    create_time: storeTime(record.createdAt),
-    update_time: storeTime(facts.updatedAt),
+    create_time: formatModelStoreTime(record.createdAt),
+    update_time: formatModelStoreTime(facts.updatedAt),
     validated_state: 'unknown',
     validated_state_message: null,
     tool_version: null,
     file_name: primary?.path ?? null,
-    extra_files_path: primary && hasExtra ? `${primary.path.slice(0, -1 - fileName(extension).length)}_files` : null,
+    extra_files_path:
+      primary && hasExtra ? `${primary.path.slice(0, -1 - sanitizePathSegment(extension).length)}_files` : null,
     file_metadata: { ...knownOrigin(facts), created_from_basename: content?.createdFrom ?? null },
     ...(indexes.length > 0 && { metadata_files: Object.fromEntries(indexes) }),
     exported: true,
@@ -218,7 +219,7 @@ function serializeDataset(facts: DatasetFacts, files: readonly StoreMember[]): J
 }
 
 /** Returns a dataset's checksums and source URL in Galaxy's archive format. */
-function knownOrigin(facts: DatasetFacts): { hashes: JsonObject[]; sources: JsonObject[] } {
+function knownOrigin(facts: DatasetInfo): { hashes: JsonObject[]; sources: JsonObject[] } {
   const uri = facts.content?.origin?.uri;
   const deferred = facts.content?.deferred;
   const transform = [
@@ -226,7 +227,7 @@ function knownOrigin(facts: DatasetFacts): { hashes: JsonObject[]; sources: Json
     ...(deferred?.spaceToTab ? [{ action: 'spaces_to_tabs' }] : []),
   ];
   return {
-    hashes: checksumsOf(facts).map(({ algorithm, value, path = null }) => ({
+    hashes: getKnownChecksums(facts).map(({ algorithm, value, path = null }) => ({
       model_class: 'DatasetHash',
       hash_function: HASH_NAMES[algorithm],
       hash_value: value,
@@ -274,7 +275,7 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
     column_definitions: (record.sheet?.columns ?? null) as JsonObject[] | null,
     populated_state: 'ok',
     populated_state_message: null,
-    elements: placesIn(view, record).map((place): JsonObject => {
+    elements: listCollectionSlots(view, record).map((place): JsonObject => {
       const { index, identifier, dataset, collection } = place;
       const rows = record.sheet?.rows ?? {};
       const columns = (Object.hasOwn(rows, identifier) && rows[identifier]) || null;
@@ -286,7 +287,7 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
         element_identifier: identifier,
       };
       if (dataset) return { ...base, hda: { model_class: 'HistoryDatasetAssociation', encoded_id: dataset.id } };
-      return collection && depth < NESTING_MAX
+      return collection && depth < COLLECTION_NESTING_MAX
         ? { ...base, child_collection: treeOf(view, collection, depth + 1) }
         : base;
     }),

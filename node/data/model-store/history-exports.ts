@@ -5,8 +5,8 @@
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { EXPORT_TOOL, finishedJob } from './import-job.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { buildFinishedJobDrafts, EXPORT_HISTORY_TOOL_ID } from './import-job.js';
 
 export class HistoryExports {
   constructor(private readonly deps: { log: Pick<AccountLog, 'append'>; clock: Clock }) {}
@@ -28,12 +28,15 @@ export class HistoryExports {
       const last = this.last(now, history);
       if (last?.name === name && last.isCurrent) return [];
       const createdAt = now.get('job', id)?.createdAt ?? this.deps.clock.now();
-      return finishedJob({ id, tool: EXPORT_TOOL, history, params: { export: name }, createdAt }, node);
+      return buildFinishedJobDrafts(
+        { id, tool: EXPORT_HISTORY_TOOL_ID, history, params: { export: name }, createdAt },
+        node,
+      );
     });
     return id;
   }
 }
 
 function jobId(history: string): string {
-  return derivedId(history, 'export');
+  return deriveEntityId(history, 'export');
 }

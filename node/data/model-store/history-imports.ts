@@ -3,12 +3,17 @@
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type ChangeWriter, writerOf } from '../bulk/changes.js';
-import { own, requireMutable } from '../histories/mutable.js';
-import { withDefaultAccess } from '../sharing/restrictions.js';
-import { type Discarded, type ItemDrafts, itemDrafts, lazyStoreDrafts } from './import.js';
-import { importJob } from './import-job.js';
-import type { ReadStore } from './read.js';
+import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
+import { applyDefaultAccess } from '../sharing/restrictions.js';
+import {
+  buildItemImportDrafts,
+  type DiscardedDataPolicy,
+  generateHistoryImport,
+  type ImportedItemDrafts,
+} from './import.js';
+import { buildImportJobDrafts } from './import-job.js';
+import type { ParsedModelStore } from './read.js';
 
 export interface HistoryImportsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -23,24 +28,24 @@ export class HistoryImports {
   /** Imports a parsed archive as a new history, and records a finished import job with the id `job`. */
   async asHistory(
     account: string,
-    store: ReadStore,
-    { job, ...options }: { job: string; node: string; discarded?: Discarded | undefined },
+    store: ParsedModelStore,
+    { job, ...options }: { job: string; node: string; discarded?: DiscardedDataPolicy | undefined },
   ): Promise<HistoryRecord> {
     const { ids, clock } = this.deps;
     const id = ids.next();
     const now = clock.now();
-    const view = await writerOf(this.deps).write(account, {
+    const view = await getChangeWriter(this.deps).write(account, {
       name: 'importing a history',
       makes: { kind: 'history', id },
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
-        for (const draft of lazyStoreDrafts(store, { ...options, history: id, now, nextId: () => ids.next() })) {
-          yield draft && withDefaultAccess(draft, access);
+        for (const draft of generateHistoryImport(store, { ...options, history: id, now, nextId: () => ids.next() })) {
+          yield draft && applyDefaultAccess(draft, access);
         }
-        yield* importJob(job, id, now, options.node);
+        yield* buildImportJobDrafts(job, id, now, options.node);
       },
     });
-    return own(view, id);
+    return requireOwnHistory(view, id);
   }
 
   /**
@@ -50,16 +55,16 @@ export class HistoryImports {
   async into(
     account: string,
     history: string,
-    store: ReadStore,
-    options: { node: string; discarded?: Discarded | undefined },
-  ): Promise<Pick<ItemDrafts, 'datasets' | 'collections'>> {
+    store: ParsedModelStore,
+    options: { node: string; discarded?: DiscardedDataPolicy | undefined },
+  ): Promise<Pick<ImportedItemDrafts, 'datasets' | 'collections'>> {
     const { ids, clock, log } = this.deps;
     const target = { ...options, history, now: clock.now(), nextId: () => ids.next() };
-    let imported: ItemDrafts | undefined;
+    let imported: ImportedItemDrafts | undefined;
     await log.append(account, (before) => {
-      requireMutable(own(before, history));
-      imported = itemDrafts(store, { ...target, firstHid: before.nextHid(history) });
-      return imported.drafts.map((draft) => withDefaultAccess(draft, own(before, history).newAccess));
+      requireMutable(requireOwnHistory(before, history));
+      imported = buildItemImportDrafts(store, { ...target, firstHid: before.nextHid(history) });
+      return imported.drafts.map((draft) => applyDefaultAccess(draft, requireOwnHistory(before, history).newAccess));
     });
     return imported ?? { datasets: [], collections: [] };
   }

@@ -1,17 +1,22 @@
 /** Imports the collections of an archive, with their sample sheets and links to the jobs that produced them. No I/O. */
 import type { EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
-import { creationDrafts, innerCollectionId, type Level, levelSteps } from '../collections/collection-drafts.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
+import {
+  buildNewCollectionDrafts,
+  deriveNestedCollectionId,
+  type ElementTree,
+  generateElementTreeDrafts,
+} from '../collections/collection-drafts.js';
 import { checkSheetSize } from '../collections/sample-sheet.js';
-import { isUpload } from '../datasets/job-state.js';
-import { collectionKeys } from './archive-ids.js';
+import { isUploadJob } from '../datasets/job-state.js';
+import { getCollectionArchiveKeys } from './archive-ids.js';
 import type { CollectionAttributes, CollectionTree } from './attributes.js';
-import type { KeptJobs } from './kept-jobs.js';
-import type { ReadStore } from './read.js';
+import type { ImportedJobs } from './imported-jobs.js';
+import type { ParsedModelStore } from './read.js';
 
 /** Returns the new ids of the imported collections that resulted from mapping a tool over a collection. */
-export function* mappedCollections(
-  store: Pick<ReadStore, 'jobs' | 'implicit' | 'datasets'>,
+export function* findImplicitCollections(
+  store: Pick<ParsedModelStore, 'jobs' | 'implicit' | 'datasets'>,
   collections: ReadonlyMap<string, CollectionAttributes>,
 ): Generator<undefined, Set<string>> {
   const mapped = new Set<string>();
@@ -30,7 +35,7 @@ export function* mappedCollections(
     const gotElement = Object.values(job.params ?? {}).some(
       (one) => typeof one === 'string' && one.includes('"element_identifier":'),
     );
-    if (job.galaxy_version != null || !gotElement || isUpload({ tool: job.tool_id ?? '' })) continue;
+    if (job.galaxy_version != null || !gotElement || isUploadJob({ tool: job.tool_id ?? '' })) continue;
     for (const [output, keys] of Object.entries(job.output_dataset_mapping ?? {})) {
       if (hidden.has(keys?.[0]) && !output.includes('|__part__|')) steps.set(keys?.[0], `${job.tool_id} ${output}`);
     }
@@ -38,7 +43,8 @@ export function* mappedCollections(
   for (const [id, one] of collections) {
     yield;
     const made = new Set(leafKeys(one.collection).map((key) => steps.get(key)));
-    const isMarked = one.implicit_output_name || collectionKeys(one).some((key) => key != null && filled.has(key));
+    const isMarked =
+      one.implicit_output_name || getCollectionArchiveKeys(one).some((key) => key != null && filled.has(key));
     if (isMarked || (made.size === 1 && !made.has(undefined))) mapped.add(id);
   }
   return mapped;
@@ -54,17 +60,17 @@ function leafKeys(tree: CollectionTree | null | undefined): unknown[] {
  * Generates the entries for an imported collection, omitting elements whose dataset is not in the archive.
  * @throws `datasets/bad-collection`
  */
-export function* collectionDrafts(
+export function* generateCollectionImport(
   tree: CollectionTree,
   fields: Omit<EntryPayload<'collection.created'>, 'elements' | 'collectionType'>,
   datasets: ReadonlyMap<string, string>,
-  producers: KeptJobs['makers'],
-): Iterable<Draft> {
-  const levelOf = ({ elements }: CollectionTree, parent: string): Level =>
+  producers: ImportedJobs['makers'],
+): Iterable<DraftEntry> {
+  const levelOf = ({ elements }: CollectionTree, parent: string): ElementTree =>
     [...(elements ?? [])]
       .sort((a, b) => (a.element_index ?? 0) - (b.element_index ?? 0))
-      .flatMap(({ element_identifier: identifier, hda, child_collection: inner }): Level => {
-        const id = inner ? innerCollectionId(parent, identifier) : datasets.get(String(hda?.encoded_id));
+      .flatMap(({ element_identifier: identifier, hda, child_collection: inner }): ElementTree => {
+        const id = inner ? deriveNestedCollectionId(parent, identifier) : datasets.get(String(hda?.encoded_id));
         if (id === undefined) return [];
         return [
           inner
@@ -79,6 +85,6 @@ export function* collectionDrafts(
   // Imported values document a past analysis, so the column validators are not run again.
   if (sheet) checkSheetSize(sheet);
   const { id, history, hid, createdAt } = fields;
-  yield* creationDrafts({ ...fields, collectionType, elements: [], sheet });
-  yield* levelSteps(id, levelOf(tree, id), { history, hid, createdAt, collectionType });
+  yield* buildNewCollectionDrafts({ ...fields, collectionType, elements: [], sheet });
+  yield* generateElementTreeDrafts(id, levelOf(tree, id), { history, hid, createdAt, collectionType });
 }

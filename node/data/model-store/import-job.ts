@@ -1,18 +1,18 @@
 /** Records imports and exports as finished jobs. They complete within the request, but clients poll for a job. */
-import { draftOf, type EntryPayload, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry, type EntryPayload, type JobOutcome } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 
-export const IMPORT_TOOL = '__IMPORT_HISTORY__';
-export const EXPORT_TOOL = '__EXPORT_HISTORY__';
+export const IMPORT_HISTORY_TOOL_ID = '__IMPORT_HISTORY__';
+export const EXPORT_HISTORY_TOOL_ID = '__EXPORT_HISTORY__';
 
-export function importJob(id: string, history: string, now: number, executor: string): Draft[] {
-  return finishedJob({ id, tool: IMPORT_TOOL, history, params: {}, createdAt: now }, executor);
+export function buildImportJobDrafts(id: string, history: string, now: number, executor: string): DraftEntry[] {
+  return buildFinishedJobDrafts({ id, tool: IMPORT_HISTORY_TOOL_ID, history, params: {}, createdAt: now }, executor);
 }
 
-export function finishedJob(
+export function buildFinishedJobDrafts(
   job: Pick<EntryPayload<'job.submitted'>, 'id' | 'tool' | 'history' | 'params' | 'createdAt'>,
   executor: string,
-): Draft[] {
+): DraftEntry[] {
   const { id, createdAt: now } = job;
   const outcome: JobOutcome = {
     id,
@@ -29,7 +29,7 @@ export function finishedJob(
     outputs: {},
   };
   return [
-    draftOf('job.submitted', { ...job, toolVersion: '1', inputs: {}, outputs: {} }),
-    draftOf('job.outcome', outcome),
+    createDraftEntry('job.submitted', { ...job, toolVersion: '1', inputs: {}, outputs: {} }),
+    createDraftEntry('job.outcome', outcome),
   ];
 }

@@ -1,39 +1,44 @@
 /** Converts a parsed model store to log entries. No side effects except allocating ids. */
 import {
-  type Content,
   type ContentFile,
-  draftOf,
+  createDraftEntry,
+  type DatasetContent,
   type EntryPayload,
   type FileHash,
   HASH_NAMES,
 } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { uuidOf } from '../../formats/uuid.js';
-import { withFileDrafts } from '../datasets/content-files.js';
-import { lastingUri } from '../datasets/origin-uri.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
+import { splitLongFileLists } from '../datasets/content-files.js';
+import { getStorableUri } from '../datasets/origin-uri.js';
 import { parseTime } from '../histories/query.js';
-import { archiveIds, collectionKeys, datasetKeys } from './archive-ids.js';
-import { type DatasetAttributes, FILES, type HistoryAttributes } from './attributes.js';
-import { collectionDrafts, mappedCollections } from './import-collections.js';
-import { type Importing, type KeptJobs, keptJobs, withMappings } from './kept-jobs.js';
-import { badArchive, type ReadStore } from './read.js';
+import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
+import { type DatasetAttributes, type HistoryAttributes, MODEL_STORE_FILES } from './attributes.js';
+import { findImplicitCollections, generateCollectionImport } from './import-collections.js';
+import {
+  buildImportedJobs,
+  type ImportedJobs,
+  type JobImportContext,
+  upgradeLegacyJobMappings,
+} from './imported-jobs.js';
+import { createBadArchiveError, type ParsedModelStore } from './read.js';
 
 /**
  * How to import a dataset without content: `allow` imports it as discarded, `forbid` also deletes it. `force` discards
  * the content of all datasets.
  */
-export type Discarded = 'allow' | 'forbid' | 'force';
+export type DiscardedDataPolicy = 'allow' | 'forbid' | 'force';
 
 const INDEXES_MAX = 10;
 const METADATA_BYTES_MAX = 16_384;
 
-export interface Into {
+export interface ModelStoreImportTarget {
   history: string;
   now: number;
   /** PeerId of this node. */
   node: string;
   nextId(): string;
-  discarded?: Discarded | undefined;
+  discarded?: DiscardedDataPolicy | undefined;
   /** The hid for the first imported item. If omitted, items keep their hids from the archive. */
   firstHid?: number;
   /** Preassigned ids for jobs and collections, by archive key. Other records get new ids. */
@@ -41,8 +46,8 @@ export interface Into {
 }
 
 /** The log entries for imported history items, and the items' new ids in archive order. */
-export interface ItemDrafts {
-  drafts: Draft[];
+export interface ImportedItemDrafts {
+  drafts: DraftEntry[];
   datasets: string[];
   collections: string[];
   /** New ids of the imported items, by archive key. */
@@ -53,14 +58,17 @@ export interface ItemDrafts {
  * Lazily generates the entries for an imported history and its items, so that they can be written in slices.
  * @throws `histories/bad-archive`
  */
-export function* lazyStoreDrafts(store: ReadStore, target: Into): Generator<Draft | undefined> {
+export function* generateHistoryImport(
+  store: ParsedModelStore,
+  target: ModelStoreImportTarget,
+): Generator<DraftEntry | undefined> {
   const { history } = store;
-  if (history === undefined) throw badArchive(`it has no ${FILES.history}`);
+  if (history === undefined) throw createBadArchiveError(`it has no ${MODEL_STORE_FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
   const payload: JsonObject = {
     id: target.history,
     name: (name || 'Unnamed history').slice(0, 1024),
-    createdAt: timeOf(history.create_time, target.now),
+    createdAt: parseTimeOrDefault(history.create_time, target.now),
     ...(annotation ? { annotation: annotation.slice(0, 65_535) } : {}),
     ...(genomeBuild ? { genomeBuild: genomeBuild.slice(0, 255) } : {}),
     ...tagsOf(history.tags),
@@ -70,8 +78,8 @@ export function* lazyStoreDrafts(store: ReadStore, target: Into): Generator<Draf
 }
 
 /** Builds the entries that import a model store's items into an existing history. */
-export function itemDrafts(store: ReadStore, target: Into): ItemDrafts {
-  const drafts: Draft[] = [];
+export function buildItemImportDrafts(store: ParsedModelStore, target: ModelStoreImportTarget): ImportedItemDrafts {
+  const drafts: DraftEntry[] = [];
   const lazy = lazyItemDrafts(store, target);
   for (let next = lazy.next(); ; next = lazy.next()) {
     if (next.done) return { drafts, ...next.value };
@@ -79,10 +87,13 @@ export function itemDrafts(store: ReadStore, target: Into): ItemDrafts {
   }
 }
 
-function* lazyItemDrafts(store: ReadStore, target: Into): Generator<Draft | undefined, Omit<ItemDrafts, 'drafts'>> {
+function* lazyItemDrafts(
+  store: ParsedModelStore,
+  target: ModelStoreImportTarget,
+): Generator<DraftEntry | undefined, Omit<ImportedItemDrafts, 'drafts'>> {
   const { now, nextId, decided } = target;
   const { collections: lists, jobs, files } = store;
-  const own = store.datasets.filter((one) => !isOfLibrary(one));
+  const own = store.datasets.filter((one) => !isLibraryDatasetModel(one));
   const numbered = createHidAllocator(target, [...own, ...lists]);
   // An element from another history must not take the hid of an item in this history.
   const hidOf = ({ hid, history_encoded_id: from }: Pick<DatasetAttributes, 'hid' | 'history_encoded_id'>) =>
@@ -91,27 +102,33 @@ function* lazyItemDrafts(store: ReadStore, target: Into): Generator<Draft | unde
   const collectionIds = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
   const datasets = new Map(own.map((one, index) => [datasetIds[index] as string, one]));
   const collections = new Map(lists.map((one, index) => [collectionIds[index] as string, one]));
-  const ids = yield* archiveIds(datasets, collections);
-  const mapped = yield* mappedCollections(store, collections);
+  const ids = yield* mapArchiveKeysToIds(datasets, collections);
+  const mapped = yield* findImplicitCollections(store, collections);
   // Cap times at now: job listings assume that no job was created after its account's last change.
-  const importing: Importing = { ...target, ids, mapped, timeOf: (text) => Math.min(now, timeOf(text, now)) };
-  const producers: KeptJobs['makers'] = new Map();
+  const importing: JobImportContext = {
+    ...target,
+    ids,
+    mapped,
+    timeOf: (text) => Math.min(now, parseTimeOrDefault(text, now)),
+  };
+  const producers: ImportedJobs['makers'] = new Map();
   const outputName = (key: string) => datasets.get(ids.datasets.get(key) ?? '')?.designation;
   const failed = new Set<unknown>();
   for (const job of jobs) {
-    const { drafts } = keptJobs([withMappings(job, outputName)], importing, producers);
+    const { drafts } = buildImportedJobs([upgradeLegacyJobMappings(job, outputName)], importing, producers);
     if (job.state === 'error') failed.add(drafts[0]?.payload.id);
     yield* drafts;
   }
   // Assign a copy the producing job of its closest original.
   const findProducer = (keys: unknown[], known: ReadonlyMap<string, string>) =>
     keys.map((key) => producers.get(known.get(String(key)) ?? '')).find((producer) => producer !== undefined);
-  const folders = extraFolders(files);
+  const folders = groupExtraFilesByFolder(files);
   for (const [id, one] of datasets) {
-    const producer = one.encoded_id == null ? producers.get(id) : findProducer(datasetKeys(one), ids.datasets);
+    const producer =
+      one.encoded_id == null ? producers.get(id) : findProducer(getDatasetArchiveKeys(one), ids.datasets);
     // Older archives record a failure only with the job.
     const state = one.state ?? (producer && failed.has(producer.job) ? 'error' : undefined);
-    yield* datasetDrafts({ ...one, state }, { files, folders }, { id, hid: hidOf(one) }, target, producer);
+    yield* buildDatasetImportDrafts({ ...one, state }, { files, folders }, { id, hid: hidOf(one) }, target, producer);
   }
   for (const [id, one] of collections) {
     if (!one.collection) continue;
@@ -123,21 +140,21 @@ function* lazyItemDrafts(store: ReadStore, target: Into): Generator<Draft | unde
       name: (one.display_name || 'Unnamed collection').slice(0, 1024),
       ...(one.visible === false ? { visible: false } : {}),
       ...tagsOf(one.tags),
-      ...(mapped.has(id) ? { implicit: true } : findProducer(collectionKeys(one), ids.collections)),
+      ...(mapped.has(id) ? { implicit: true } : findProducer(getCollectionArchiveKeys(one), ids.collections)),
     };
-    yield* collectionDrafts(one.collection, fields, ids.datasets, producers);
+    yield* generateCollectionImport(one.collection, fields, ids.datasets, producers);
     if (one.deleted) yield { type: 'collection.updated', payload: { id, deleted: true } };
   }
   return { datasets: datasetIds, collections: collectionIds.filter((_, index) => lists[index]?.collection), ids };
 }
 
-export function isOfLibrary({ model_class: model }: Pick<DatasetAttributes, 'model_class'>): boolean {
+export function isLibraryDatasetModel({ model_class: model }: Pick<DatasetAttributes, 'model_class'>): boolean {
   return model === 'LibraryDatasetDatasetAssociation';
 }
 
 /** Creates a hid allocator. In a new history, items keep their hids and duplicates are numbered after the highest. */
 function createHidAllocator(
-  { firstHid }: Pick<Into, 'firstHid'>,
+  { firstHid }: Pick<ModelStoreImportTarget, 'firstHid'>,
   items: readonly { hid?: number | null | undefined }[],
 ): (hid: number | null | undefined) => number {
   let last = firstHid === undefined ? items.reduce((max, { hid }) => Math.max(max, hid ?? 0), 0) : firstHid - 1;
@@ -149,40 +166,40 @@ function createHidAllocator(
   };
 }
 
-export interface HeldFiles {
-  files: ReadStore['files'];
-  /** Extra files of the archive's datasets, by folder; see `extraFolders`. */
+export interface ImportedArchiveFiles {
+  files: ParsedModelStore['files'];
+  /** Extra files of the archive's datasets, by folder; see `groupExtraFilesByFolder`. */
   folders: Map<string, ContentFile[]>;
 }
 
-export function datasetDrafts(
+export function buildDatasetImportDrafts(
   one: DatasetAttributes,
-  { files, folders }: HeldFiles,
+  { files, folders }: ImportedArchiveFiles,
   { id, hid }: { id: string; hid: number },
-  target: Pick<Into, 'history' | 'now' | 'discarded'>,
+  target: Pick<ModelStoreImportTarget, 'history' | 'now' | 'discarded'>,
   producer?: { job: string; output?: string },
-): Draft[] {
+): DraftEntry[] {
   const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders);
   const payload = datasetPayload(one, held, { id, hid, into: target });
   const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
-  const drafts = withFileDrafts([
-    draftOf('dataset.created', { ...payload, ...producer, ...(isLost ? { deleted: true } : {}) }),
+  const drafts = splitLongFileLists([
+    createDraftEntry('dataset.created', { ...payload, ...producer, ...(isLost ? { deleted: true } : {}) }),
   ]);
   // Purge a deleted dataset that has no file: it keeps its hid, but there is nothing to restore.
   return one.deleted && payload.content?.state === 'discarded'
-    ? [...drafts, draftOf('dataset.purged', { id })]
+    ? [...drafts, createDraftEntry('dataset.purged', { id })]
     : drafts;
 }
 
 function datasetPayload(
   one: DatasetAttributes,
-  held: Pick<Content, 'files' | 'size' | 'state'>,
-  { id, hid, into }: { id: string; hid: number; into: Pick<Into, 'history' | 'now'> },
+  held: Pick<DatasetContent, 'files' | 'size' | 'state'>,
+  { id, hid, into }: { id: string; hid: number; into: Pick<ModelStoreImportTarget, 'history' | 'now'> },
 ): EntryPayload<'dataset.created'> {
   const { dbkey, ...metadata } = one.metadata ?? {};
   const build = Array.isArray(dbkey) ? dbkey[0] : dbkey;
   const extension = (one.extension || 'data').slice(0, 255);
-  const content: Content = {
+  const content: DatasetContent = {
     ...held,
     extension,
     peek: (one.peek ?? '').slice(0, 8192),
@@ -195,8 +212,8 @@ function datasetPayload(
     id,
     history: into.history,
     hid,
-    uuid: uuidOf(id),
-    createdAt: timeOf(one.create_time, into.now),
+    uuid: deriveDatasetUuid(id),
+    createdAt: parseTimeOrDefault(one.create_time, into.now),
     name: (one.name || 'Unnamed dataset').slice(0, 1024),
     extension,
     content,
@@ -211,10 +228,10 @@ function datasetPayload(
 /** Reads an imported dataset's source URL and checksums. A dataset with a source but no content becomes deferred. */
 function knownOrigin(
   { file_metadata: declared, extension }: DatasetAttributes,
-  { files, state }: Pick<Content, 'files' | 'state'>,
-): Partial<Content> {
+  { files, state }: Pick<DatasetContent, 'files' | 'state'>,
+): Partial<DatasetContent> {
   const source = declared?.sources?.find((one) => !one.extra_files_path);
-  const uri = source?.source_uri ? lastingUri(source.source_uri) : undefined;
+  const uri = source?.source_uri ? getStorableUri(source.source_uri) : undefined;
   const hashes = (declared?.hashes ?? []).flatMap(({ hash_function: name, hash_value: value, ...of }): FileHash[] => {
     if (of.extra_files_path) return [];
     const [algorithm] = Object.entries(HASH_NAMES).find(([, known]) => known === name) ?? [];
@@ -241,7 +258,7 @@ function knownOrigin(
 const KEPT_STATES = new Set(['ok', 'empty', 'error', 'failed_metadata']);
 
 /** Groups an archive's extra files by their folder, `datasets/NAME`. */
-export function extraFolders(files: ReadStore['files']): Map<string, ContentFile[]> {
+export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<string, ContentFile[]> {
   const folders = new Map<string, ContentFile[]>();
   for (const [path, file] of files) {
     const [, folder, inner] = /^(datasets\/[^/]+)\/(.+)$/.exec(path) ?? [];
@@ -258,11 +275,11 @@ export function extraFolders(files: ReadStore['files']): Map<string, ContentFile
  */
 function collectDatasetFiles(
   one: DatasetAttributes,
-  files: ReadStore['files'],
+  files: ParsedModelStore['files'],
   folders: Map<string, ContentFile[]>,
-): Pick<Content, 'files' | 'size' | 'state'> {
+): Pick<DatasetContent, 'files' | 'size' | 'state'> {
   const primary = one.file_name ? files.get(one.file_name) : undefined;
-  const declared = one.state && KEPT_STATES.has(one.state) ? (one.state as Content['state']) : 'ok';
+  const declared = one.state && KEPT_STATES.has(one.state) ? (one.state as DatasetContent['state']) : 'ok';
   if (primary === undefined) return { files: [], size: 0, state: declared === 'error' ? 'error' : 'discarded' };
   const folder = (one.extra_files_path ?? '').replace(/(?<!\/)\/+$/, '');
   const extra = folders.get(folder) ?? [];
@@ -296,6 +313,6 @@ function tagsOf(given: HistoryAttributes['tags']): { tags?: string[] } {
   return list.length > 0 ? { tags: list.slice(0, 200).map((tag) => tag.slice(0, 255)) } : {};
 }
 
-export function timeOf(written: string | null | undefined, otherwise: number): number {
+export function parseTimeOrDefault(written: string | null | undefined, otherwise: number): number {
   return Math.max(0, (written && parseTime(written)) || otherwise);
 }

@@ -1,9 +1,9 @@
 /** Builds BAM indexes on import. Galaxy's archives contain none, and tools expect every BAM dataset to have one. */
 import { Readable } from 'node:stream';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { type Share, UNSHARED } from '../../../protocol/runtime/input/shares.js';
-import { bamIndex } from '../../formats/datatypes/bam-index.js';
-import type { ReadStore } from './read.js';
+import { type CallerResourceShare, UNLIMITED_RESOURCE_SHARE } from '../../../protocol/runtime/input/shares.js';
+import { buildBamIndex } from '../../formats/datatypes/bam-index.js';
+import type { ParsedModelStore } from './read.js';
 
 const SPARE_BYTES = 512 * 1024 ** 2;
 const NO_INDEX = 'This BAM file could not be indexed during import. Sort it with a tool to create an index.';
@@ -12,12 +12,12 @@ const NO_INDEX = 'This BAM file could not be indexed during import. Sort it with
  * Builds the missing BAM indexes and adds them to the parsed archive.
  * @throws Errors from the blob store and from `share`, and the signal's abort reason
  */
-export async function withIndexes(
-  store: ReadStore,
+export async function addMissingBamIndexes(
+  store: ParsedModelStore,
   blobs: Pick<BlobStore, 'put' | 'read'>,
   signal: AbortSignal,
-  share: Share = UNSHARED,
-): Promise<ReadStore> {
+  share: CallerResourceShare = UNLIMITED_RESOURCE_SHARE,
+): Promise<ParsedModelStore> {
   async function* readThrottled(blob: string): AsyncIterable<Uint8Array> {
     for await (const chunk of blobs.read(blob)) {
       signal.throwIfAborted();
@@ -33,7 +33,7 @@ export async function withIndexes(
     const file = one.extension === 'bam' ? files.get(one.file_name ?? '') : undefined;
     if (!file?.size || files.has(one.metadata_files?.bam_index ?? '')) continue;
     const path = `indexes/${file.blob}`;
-    const index = tried.has(path) || bytesLeft < 0 ? undefined : await bamIndex(readThrottled(file.blob));
+    const index = tried.has(path) || bytesLeft < 0 ? undefined : await buildBamIndex(readThrottled(file.blob));
     tried.add(path);
     // A crafted small file can need a large index, so the total index size is limited relative to the files' size.
     if (index) bytesLeft += file.size - index.length;

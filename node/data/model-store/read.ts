@@ -8,42 +8,42 @@ import { text as textOf } from 'node:stream/consumers';
 import { z } from 'zod';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { jsonListItems } from '../../../protocol/runtime/input/json-list.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { type Share, UNSHARED } from '../../../protocol/runtime/input/shares.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
-import { filesInArchive } from '../../formats/archives/archive.js';
-import { PackedDataError } from '../../formats/archives/packed-data-error.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { type CallerResourceShare, UNLIMITED_RESOURCE_SHARE } from '../../../protocol/runtime/input/shares.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { readArchiveFiles } from '../../formats/archives/archive.js';
+import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
 import { uploadErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import {
+  archivedCollectionSchema,
+  archivedDatasetSchema,
+  archivedHistorySchema,
+  archivedInvocationSchema,
+  archivedJobSchema,
+  archivedLibrarySchema,
   type CollectionAttributes,
-  collectionAttributes,
   type DatasetAttributes,
-  datasetAttributes,
-  FILES,
   type HistoryAttributes,
-  historyAttributes,
-  type ImplicitAttributes,
+  type ImplicitJobsAttributes,
   type InvocationAttributes,
-  ITEMS_MAX,
-  implicitAttributes,
-  invocationAttributes,
+  implicitJobsAttributes,
   type JobAttributes,
-  jobAttributes,
   type LibraryAttributes,
-  libraryAttributes,
+  MODEL_STORE_FILES,
+  MODEL_STORE_ITEMS_MAX,
 } from './attributes.js';
 
-export interface ReadStore {
+export interface ParsedModelStore {
   /** The history's attributes; undefined if the model store has only items to add to a history. */
   history: HistoryAttributes | undefined;
   datasets: DatasetAttributes[];
   collections: CollectionAttributes[];
   jobs: JobAttributes[];
-  implicit: ImplicitAttributes[];
+  implicit: ImplicitJobsAttributes[];
   libraries: LibraryAttributes[];
   invocations: InvocationAttributes[];
   /** Blobs of the data files, by their path in the archive. */
@@ -52,70 +52,72 @@ export interface ReadStore {
   workflows: ReadonlyMap<string, string>;
 }
 
-export interface ReadStoreOptions {
+export interface ReadModelStoreOptions {
   /** Maximum total size of the datasets, after decompression. */
   bytesMax: number;
   /**
    * Whether the import creates a history. Such imports are written in slices, so they may have more items than others.
    */
   isNewHistory?: boolean;
-  share?: Share;
+  share?: CallerResourceShare;
 }
 
 const FILES_MAX = 200_000;
 const WORKFLOW_FILE = /(?:^|\/)workflows\/([^/]+\.(?:ga|gxwf\.yml))$/;
 const DATASET_FILE = /(?:^|\/)(datasets\/.*)/s;
-/** Number of JSON characters whose parsing and validation count as one step of `Slices`. */
+/** Number of JSON characters whose parsing and validation count as one step of `EventLoopYielder`. */
 const CHARS_PER_STEP = 1024;
 
 const LISTS = {
-  datasets: datasetAttributes,
-  collections: collectionAttributes,
-  jobs: jobAttributes,
-  implicit: implicitAttributes,
-  libraries: libraryAttributes,
-  invocations: invocationAttributes,
+  datasets: archivedDatasetSchema,
+  collections: archivedCollectionSchema,
+  jobs: archivedJobSchema,
+  implicit: implicitJobsAttributes,
+  libraries: archivedLibrarySchema,
+  invocations: archivedInvocationSchema,
 };
 type ListName = keyof typeof LISTS;
-const LIST_BY_FILE = new Map<string, ListName>((Object.keys(LISTS) as ListName[]).map((list) => [FILES[list], list]));
+const LIST_BY_FILE = new Map<string, ListName>(
+  (Object.keys(LISTS) as ListName[]).map((list) => [MODEL_STORE_FILES[list], list]),
+);
 
 /**
  * Parses a model store archive and saves its data files as blobs.
  * @throws `histories/bad-archive`, `uploads/too-large`, `input/over-limit`, and errors from the blob store and `share`
  */
-export async function readStore(
+export async function readModelStoreArchive(
   file: string,
   blobs: Pick<BlobStore, 'put'>,
-  options: ReadStoreOptions,
-): Promise<ReadStore> {
+  options: ReadModelStoreOptions,
+): Promise<ParsedModelStore> {
   const { bytesMax } = options;
   const workflows = new Map<string, string>();
   const files = new Map<string, { blob: string; size: number }>();
-  const found: Partial<ReadStore> = {};
-  const budget = new Budget('import', 'The archive, apart from its datasets,');
-  const workflowBudget = new Budget('workflow', 'The text of the workflows in the archive', budget);
+  const found: Partial<ParsedModelStore> = {};
+  const budget = new InputBudget('import', 'The archive, apart from its datasets,');
+  const workflowBudget = new InputBudget('workflow', 'The text of the workflows in the archive', budget);
   // Both lists of datasets share one limit.
-  const datasetBudget = new Budget('import', FILES.datasets);
+  const datasetBudget = new InputBudget('import', MODEL_STORE_FILES.datasets);
   let withoutFiles: DatasetAttributes[] = [];
   let bytesLeft = bytesMax;
   try {
-    for await (const { path, content } of await filesInArchive(file)) {
+    for await (const { path, content } of await readArchiveFiles(file)) {
       budget.spend('bytes', path.length);
       const name = path.split('/').at(-1) ?? '';
-      const list = name === FILES.provenance ? 'datasets' : LIST_BY_FILE.get(name);
+      const list = name === MODEL_STORE_FILES.provenance ? 'datasets' : LIST_BY_FILE.get(name);
       const dataset = DATASET_FILE.exec(path)?.[1];
       const workflow = WORKFLOW_FILE.exec(path)?.[1];
       if (list !== undefined) {
-        const listBudget = list === 'datasets' ? datasetBudget : new Budget('import', name);
+        const listBudget = list === 'datasets' ? datasetBudget : new InputBudget('import', name);
         const items = await readList(list, counted(content, budget), { budget, listBudget }, options);
-        if (name === FILES.provenance) withoutFiles = items as DatasetAttributes[];
+        if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as DatasetAttributes[];
         else Object.assign(found, { [list]: items });
-      } else if (name === FILES.history) {
-        const own = new Budget('importItem', name, budget);
+      } else if (name === MODEL_STORE_FILES.history) {
+        const own = new InputBudget('importItem', name, budget);
         const history = parsed(name, await textOf(counted(content, own)), own);
-        found.history = history === null ? undefined : read(name, historyAttributes, history);
+        found.history = history === null ? undefined : read(name, archivedHistorySchema, history);
       } else if (dataset !== undefined) {
-        if (files.size >= FILES_MAX) throw badArchive(`it has more than ${FILES_MAX} files`);
+        if (files.size >= FILES_MAX) throw createBadArchiveError(`it has more than ${FILES_MAX} files`);
         const stored = await blobs.put(content, { sizeMax: bytesLeft });
         bytesLeft -= stored.size;
         files.set(dataset, stored);
@@ -127,25 +129,25 @@ export async function readStore(
       }
     }
   } catch (error) {
-    if (error instanceof PackedDataError) throw badArchive(error.message.replace(/\.$/, ''), error);
+    if (error instanceof UnreadableArchiveError) throw createBadArchiveError(error.message.replace(/\.$/, ''), error);
     throw isDomainError(error, 'blobs/too-large')
       ? uploadErrors('too-large', { max: bytesMax }, { cause: error })
       : error;
   }
-  if (found.datasets === undefined) throw badArchive(`it has no ${FILES.datasets}`);
-  return { ...storeFrom({}), ...found, datasets: found.datasets.concat(withoutFiles), files, workflows };
+  if (found.datasets === undefined) throw createBadArchiveError(`it has no ${MODEL_STORE_FILES.datasets}`);
+  return { ...parseModelStoreObject({}), ...found, datasets: found.datasets.concat(withoutFiles), files, workflows };
 }
 
 /** Parses and validates a JSON list one item at a time, letting other requests run in between. */
 async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
-  { budget, listBudget }: { budget: Budget; listBudget: Budget },
-  { isNewHistory, share = UNSHARED }: ReadStoreOptions,
+  { budget, listBudget }: { budget: InputBudget; listBudget: InputBudget },
+  { isNewHistory, share = UNLIMITED_RESOURCE_SHARE }: ReadModelStoreOptions,
 ): Promise<unknown[]> {
-  const name = FILES[list];
-  const itemBudget = () => new Budget('importItem', `An item of ${name}`, budget);
-  const slices = new Slices('reading an archive');
+  const name = MODEL_STORE_FILES[list];
+  const itemBudget = () => new InputBudget('importItem', `An item of ${name}`, budget);
+  const slices = new EventLoopYielder('reading an archive');
   const items: unknown[] = [];
   try {
     for await (const text of jsonListItems(content, itemBudget())) {
@@ -157,7 +159,7 @@ async function readList(
       items.push(read(name, LISTS[list], parsed(name, text, itemBudget()), [items.length]));
     }
   } catch (error) {
-    throw error instanceof SyntaxError ? badArchive(`${name} is not a JSON list`, error) : error;
+    throw error instanceof SyntaxError ? createBadArchiveError(`${name} is not a JSON list`, error) : error;
   }
   return items;
 }
@@ -166,11 +168,11 @@ async function readList(
  * Validates a model store sent as a JSON object, which has no data files.
  * @throws `histories/bad-archive`
  */
-export function storeFrom(given: Record<string, unknown>): ReadStore {
+export function parseModelStoreObject(given: Record<string, unknown>): ParsedModelStore {
   const list = <S extends z.ZodType>(name: string, schema: S): z.output<S>[] =>
-    read(name, z.array(schema).max(ITEMS_MAX), given[name] ?? []);
+    read(name, z.array(schema).max(MODEL_STORE_ITEMS_MAX), given[name] ?? []);
   return {
-    history: given.history == null ? undefined : read('history', historyAttributes, given.history),
+    history: given.history == null ? undefined : read('history', archivedHistorySchema, given.history),
     datasets: list('datasets', LISTS.datasets),
     collections: list('collections', LISTS.collections),
     jobs: list('jobs', LISTS.jobs),
@@ -182,25 +184,27 @@ export function storeFrom(given: Record<string, unknown>): ReadStore {
   };
 }
 
-export function badArchive(reason: string, cause?: unknown) {
+export function createBadArchiveError(reason: string, cause?: unknown) {
   return historyErrors('bad-archive', { reason }, { cause });
 }
 
-async function* counted(content: AsyncIterable<Buffer>, budget: Budget): AsyncGenerator<Buffer> {
+async function* counted(content: AsyncIterable<Buffer>, budget: InputBudget): AsyncGenerator<Buffer> {
   for await (const chunk of content) {
     budget.spend('bytes', chunk.length);
     yield chunk;
   }
 }
 
-function parsed(name: string, text: string, budget: Budget): unknown {
+function parsed(name: string, text: string, budget: InputBudget): unknown {
   const value = parseUserJson(text, budget);
-  if (value === undefined) throw badArchive(`${name} is not JSON`);
+  if (value === undefined) throw createBadArchiveError(`${name} is not JSON`);
   return value;
 }
 
 function read<S extends z.ZodType>(name: string, schema: S, value: unknown, place: number[] = []): z.output<S> {
-  const { data, problem } = check(schema, value);
+  const { data, problem } = validateWithSchema(schema, value);
   if (problem === undefined) return data;
-  throw badArchive(`in ${name} ${sentenceOf({ ...problem, path: [...place, ...problem.keys].join('.') })}`);
+  throw createBadArchiveError(
+    `in ${name} ${formatSchemaProblem({ ...problem, path: [...place, ...problem.keys].join('.') })}`,
+  );
 }

@@ -1,9 +1,9 @@
 /** Builds the metadata file that turns an archive into a Research Object Crate: https://w3id.org/ro/crate/1.1 */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { FILES } from './attributes.js';
-import type { StoreMember } from './export.js';
+import { MODEL_STORE_FILES } from './attributes.js';
+import type { ModelStoreMember } from './export.js';
 
-export type Reference = { '@id': string };
+export type CrateEntityRef = { '@id': string };
 
 export interface CrateRoot {
   name: string;
@@ -17,21 +17,21 @@ export interface CrateRoot {
 }
 
 /** Returns the name and MIME type to record for a dataset's file. */
-export type DescribeDataset = (id: string) => { name: string; mimetype: string };
+export type CrateDatasetDescriber = (id: string) => { name: string; mimetype: string };
 
 const DESCRIPTOR = 'ro-crate-metadata.json';
 const ROOT = './';
 const WITHOUT_LICENSE = 'No license has been stated.';
-const LISTS: ReadonlySet<string> = new Set(Object.values(FILES));
+const LISTS: ReadonlySet<string> = new Set(Object.values(MODEL_STORE_FILES));
 
 /** Builds the JSON-LD graph of an RO-Crate. Each entity is defined once, and referenced by its id. */
-export class Crate {
-  readonly owner: Reference;
+export class RoCrateBuilder {
+  readonly owner: CrateEntityRef;
   private readonly entities = new Map<string, Record<string, JsonValue | undefined>>();
   private readonly links = new Map<string, Map<string, Set<string>>>();
   private readonly files = new Map<string, string>();
 
-  constructor(root: CrateRoot, members: readonly StoreMember[], describe: DescribeDataset) {
+  constructor(root: CrateRoot, members: readonly ModelStoreMember[], describe: CrateDatasetDescriber) {
     this.add(DESCRIPTOR, 'CreativeWork', { about: { '@id': ROOT } });
     this.link(DESCRIPTOR, 'conformsTo', { '@id': 'https://w3id.org/ro/crate/1.1' });
     this.add(ROOT, 'Dataset', {
@@ -46,12 +46,12 @@ export class Crate {
   }
 
   /** Adds an entity and returns a reference to it. An existing entity with this id is left unchanged. */
-  add(id: string, type: string | string[], fields: Record<string, JsonValue | undefined> = {}): Reference {
+  add(id: string, type: string | string[], fields: Record<string, JsonValue | undefined> = {}): CrateEntityRef {
     if (!this.entities.has(id)) this.entities.set(id, { '@type': type, ...fields });
     return { '@id': id };
   }
 
-  link(from: string, property: string, ...to: readonly Reference[]): void {
+  link(from: string, property: string, ...to: readonly CrateEntityRef[]): void {
     const properties = this.links.get(from) ?? new Map<string, Set<string>>();
     this.links.set(from, properties);
     const known = properties.get(property) ?? new Set<string>();
@@ -60,7 +60,7 @@ export class Crate {
   }
 
   /** Adds references to a property of the crate's root entity. */
-  say(property: string, ...to: readonly Reference[]): void {
+  say(property: string, ...to: readonly CrateEntityRef[]): void {
     this.link(ROOT, property, ...to);
   }
 
@@ -74,7 +74,7 @@ export class Crate {
   }
 
   /** Returns a reference to a dataset's file, if the file is in the archive. */
-  fileOf(dataset: string): Reference | undefined {
+  fileOf(dataset: string): CrateEntityRef | undefined {
     const id = this.files.get(dataset);
     return id === undefined ? undefined : { '@id': id };
   }
@@ -85,7 +85,7 @@ export class Crate {
     return this.add(`https://spdx.org/licenses/${license}`, 'CreativeWork', { name: license, identifier: license });
   }
 
-  member(): StoreMember {
+  member(): ModelStoreMember {
     const graph = Array.from(this.entities, ([id, fields]) => {
       const links = Array.from(this.links.get(id) ?? [], ([property, ids]) => {
         const references = Array.from(ids, (one) => ({ '@id': one }));
@@ -98,9 +98,9 @@ export class Crate {
     return { path: DESCRIPTOR, size: text.length, text };
   }
 
-  private file(member: StoreMember, describe: DescribeDataset): Reference {
+  private file(member: ModelStoreMember, describe: CrateDatasetDescriber): CrateEntityRef {
     const { path, size } = member;
-    const id = addressOf(path);
+    const id = pathToCrateId(path);
     const common = { contentSize: String(size) };
     if ('text' in member) {
       const name = LISTS.has(path)
@@ -120,6 +120,6 @@ export class Crate {
 }
 
 /** Percent-encodes a file path for use as an RO-Crate entity id, which must be a URI. */
-export function addressOf(path: string): string {
+export function pathToCrateId(path: string): string {
   return path.split('/').map(encodeURIComponent).join('/');
 }

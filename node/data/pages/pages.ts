@@ -4,13 +4,13 @@
  * are limited in size.
  */
 import type { EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { ShownThings, type ShownThingsDeps } from '../sharing/shareables.js';
+import { ShareableItems, type ShareableItemsDeps } from '../sharing/shareables.js';
 import { pageErrors } from './errors.js';
 
-export interface PagesDeps extends ShownThingsDeps {
+export interface PagesDeps extends ShareableItemsDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
@@ -31,10 +31,10 @@ const PART_CHARS = 10_000;
 
 export class Pages {
   /** Sharing and access checks for pages. */
-  readonly shown: ShownThings<'page'>;
+  readonly shown: ShareableItems<'page'>;
 
   constructor(private readonly deps: PagesDeps) {
-    this.shown = new ShownThings(deps, 'page', {
+    this.shown = new ShareableItems(deps, 'page', {
       notFound: (id) => pageErrors('not-found', { what: 'page', id }),
       notAccessible: () => pageErrors('not-accessible'),
       notOwner: () => pageErrors('not-owner'),
@@ -106,11 +106,11 @@ export class Pages {
    * @throws `pages/not-found`
    */
   async revert(account: string, view: AccountView, id: string, revision: string): Promise<Page> {
-    const { title, format, text } = revisionIn(this.get(view, id), revision);
+    const { title, format, text } = getPageRevision(this.get(view, id), revision);
     return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
   }
 
-  private revision(page: string, title: string, { text, format, source }: PageText): Draft[] {
+  private revision(page: string, title: string, { text, format, source }: PageText): DraftEntry[] {
     if (text.length > PAGE_CHARS_MAX) {
       throw pageErrors('too-large', { characters: text.length, max: PAGE_CHARS_MAX });
     }
@@ -138,7 +138,7 @@ export class Pages {
  * Returns the page's revision with the given id.
  * @throws `pages/not-found`
  */
-export function revisionIn({ revisions }: Page, id: string): PageRevisionRecord {
+export function getPageRevision({ revisions }: Page, id: string): PageRevisionRecord {
   const found = revisions.find((one) => one.id === id);
   if (found === undefined) throw pageErrors('not-found', { what: 'revision of that page', id });
   return found;

@@ -3,15 +3,15 @@
  * Within an account, a copy refers to its original's job. Another account gets its own record of the job, so that the
  * provenance outlives the original, its sharing and its node.
  */
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { innerCollectionId, type Level } from '../collections/collection-drafts.js';
-import { jobsMaking } from '../collections/places.js';
-import { isUpload } from '../datasets/job-state.js';
-import { redactedJob, renamedJob } from './job-references.js';
-import { Counterparts, type Item, type MayRead, makerOf } from './lineage.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { deriveNestedCollectionId, type ElementTree } from '../collections/collection-drafts.js';
+import { getProducingJobIds } from '../collections/traversal.js';
+import { isUploadJob } from '../datasets/job-state.js';
+import { redactJob, remapJobItemIds } from './job-references.js';
+import { findProducingJob, type HistoryItemRecord, type ReadPermissionCheck, RelatedCopyIndex } from './lineage.js';
 
 export interface CopyTarget {
   account: string;
@@ -21,15 +21,15 @@ export interface CopyTarget {
    * Checks which records of another account the copying user may read. Without it, jobs are not copied between
    * accounts.
    */
-  mayRead?: MayRead | undefined;
+  mayRead?: ReadPermissionCheck | undefined;
 }
 
 /**
  * Links the copies in one change to their producing jobs. Pass each copy through `dataset` or `collection`, then write
  * `jobDrafts`.
  */
-export class JobLinks {
-  private readonly originals: Counterparts;
+export class CopyProvenanceLinker {
+  private readonly originals: RelatedCopyIndex;
   private readonly copies = new Map<string, string>();
   private readonly jobs = new Set<string>();
   private readonly isSameAccount: boolean;
@@ -38,12 +38,12 @@ export class JobLinks {
     private readonly source: AccountView,
     private readonly target: CopyTarget,
   ) {
-    this.originals = new Counterparts(source);
+    this.originals = new RelatedCopyIndex(source);
     this.isSameAccount = source.account === target.account;
   }
 
   /** Adds the link to the producing job to the entry that creates a copy of `original`. */
-  dataset(original: Item, { type, payload }: Draft): Draft {
+  dataset(original: HistoryItemRecord, { type, payload }: DraftEntry): DraftEntry {
     return { type, payload: { ...payload, ...this.link(original, String(payload.id)) } };
   }
 
@@ -51,16 +51,17 @@ export class JobLinks {
    * Returns the provenance fields for a collection's copy, and its element tree with those fields added to nested
    * collections.
    */
-  collection(original: CollectionRecord, copy: string, level: Level): { fields: JsonObject; level: Level } {
+  collection(original: CollectionRecord, copy: string, level: ElementTree): { fields: JsonObject; level: ElementTree } {
     const ids = new Map(original.elements.map(({ identifier, id }) => [identifier, id]));
-    const isMapped = original.implicit && [...jobsMaking(this.source, original)].every((job) => this.canLink(job));
+    const isMapped =
+      original.implicit && [...getProducingJobIds(this.source, original)].every((job) => this.canLink(job));
     return {
       fields: { copiedFrom: original.id, ...this.link(original, copy), ...(isMapped && { implicit: true }) },
       level: level.map((element) => {
         if (!('inner' in element)) return element;
         const { identifier } = element;
         const record = this.source.get('collection', ids.get(identifier) ?? '');
-        const inner = record && this.collection(record, innerCollectionId(copy, identifier), element.inner);
+        const inner = record && this.collection(record, deriveNestedCollectionId(copy, identifier), element.inner);
         return inner ? { identifier, inner: inner.level, fields: inner.fields } : element;
       }),
     };
@@ -70,18 +71,18 @@ export class JobLinks {
    * Generates the entries that copy the linked jobs. `now` is the target account, which may already have a job from an
    * earlier copy of another output.
    */
-  *jobDrafts(now?: AccountView): Iterable<Draft> {
+  *jobDrafts(now?: AccountView): Iterable<DraftEntry> {
     const { history, mayRead = () => false } = this.target;
     const copied = new Set(this.copies.values());
     for (const original of this.jobs) {
       // A readable input that is not copied keeps its id, so that a separate copy of it is recognised later.
-      const redacted = redactedJob(
+      const redacted = redactJob(
         this.source.get('job', original) as JobRecord,
         (kind, id) => this.copies.get(this.originals.find(id) ?? '') ?? (mayRead(kind, id) ? id : undefined),
         mayRead,
         this.originals.identifiers,
       );
-      const job = renamedJob(
+      const job = remapJobItemIds(
         redacted,
         (_, id) => id,
         (_, id) => (copied.has(id) ? id : undefined),
@@ -89,12 +90,12 @@ export class JobLinks {
       const id = this.jobId(original);
       const known = now?.get('job', id);
       const { tool, toolVersion, params, inputs, createdAt, outcome } = known ?? job;
-      yield draftOf('job.submitted', {
+      yield createDraftEntry('job.submitted', {
         id,
         tool,
         toolVersion,
         history,
-        params: isUpload(job) ? {} : params,
+        params: isUploadJob(job) ? {} : params,
         inputs,
         outputs: { ...job.outputs, ...known?.outputs },
         outputCollections: { ...job.outputCollections, ...known?.outputCollections },
@@ -102,7 +103,7 @@ export class JobLinks {
       });
       if (known || outcome === undefined) continue;
       // The outcome has the shape of an imported one, so usage reports and the job cache ignore it.
-      yield draftOf('job.outcome', {
+      yield createDraftEntry('job.outcome', {
         id,
         epoch: 0,
         attempt: 1,
@@ -121,8 +122,8 @@ export class JobLinks {
     }
   }
 
-  private link(original: Item, copy: string): JsonObject {
-    const producer = makerOf(this.source, original);
+  private link(original: HistoryItemRecord, copy: string): JsonObject {
+    const producer = findProducingJob(this.source, original);
     if (this.isSameAccount) return producer ?? {};
     this.originals.add(original.id);
     this.copies.set(original.id, copy);
@@ -140,6 +141,6 @@ export class JobLinks {
   }
 
   private jobId(original: string): string {
-    return derivedId(original, 'copied into', this.target.history);
+    return deriveEntityId(original, 'copied into', this.target.history);
   }
 }

@@ -2,22 +2,22 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { isUpload } from '../datasets/job-state.js';
-import type { ItemKind, MayRead } from './lineage.js';
+import { isUploadJob } from '../datasets/job-state.js';
+import type { ItemKind, ReadPermissionCheck } from './lineage.js';
 
 /**
  * Placeholder for a job input that is restricted or was not copied. A null would mean "no input was given", and a rerun
  * would then silently omit the input or use a default.
  */
-export const UNAVAILABLE = { src: 'hda', id: '0000000000000000' } as const;
+export const UNAVAILABLE_INPUT_REF = { src: 'hda', id: '0000000000000000' } as const;
 
 /** Returns the replacement id for an item, or undefined to omit the item. */
-export type Rename = (kind: ItemKind, id: string) => string | undefined;
+export type ItemIdMapper = (kind: ItemKind, id: string) => string | undefined;
 
 const DEPTH_MAX = 40;
 
 /** Replaces each data reference in a tool's state. `path` is the parameter's name, such as `queries_0|input2`. */
-export function mapReferences(
+export function mapDataReferences(
   params: JsonObject,
   replace: (reference: JsonObject, path: string) => JsonValue,
 ): JsonObject {
@@ -42,16 +42,16 @@ export function mapReferences(
 }
 
 /** Returns the paths of the parameters that contain a matching data reference. */
-export function pathsWith(params: JsonObject, matches: (reference: JsonObject) => boolean): Set<string> {
+export function findDataReferencePaths(params: JsonObject, matches: (reference: JsonObject) => boolean): Set<string> {
   const paths = new Set<string>();
-  mapReferences(params, (reference, path) => {
+  mapDataReferences(params, (reference, path) => {
     if (matches(reference)) paths.add(path);
     return reference;
   });
   return paths;
 }
 
-export function renamedJob(job: JobRecord, rename: Rename, renameOutput = rename): JobRecord {
+export function remapJobItemIds(job: JobRecord, rename: ItemIdMapper, renameOutput = rename): JobRecord {
   const outputs = (kind: ItemKind, ids: Record<string, string> = {}) =>
     Object.fromEntries(
       Object.entries(ids).flatMap(([name, id]) => {
@@ -66,12 +66,12 @@ export function renamedJob(job: JobRecord, rename: Rename, renameOutput = rename
       return renamed === undefined ? [] : [{ kind, id: renamed }];
     }),
   ]);
-  const params = mapReferences(job.params, (reference, path) => {
+  const params = mapDataReferences(job.params, (reference, path) => {
     const given = job.inputs[path];
     // A `dce` may refer to a collection element. The job's inputs hold the id of the nested collection at that element.
     const named = reference.src === 'dce' && given?.length === 1 ? given[0]?.id : reference.id;
     const id = rename(kindNamedBy(reference), String(named));
-    return id === undefined ? UNAVAILABLE : { ...reference, id };
+    return id === undefined ? UNAVAILABLE_INPUT_REF : { ...reference, id };
   });
   return {
     ...job,
@@ -87,13 +87,13 @@ export function renamedJob(job: JobRecord, rename: Rename, renameOutput = rename
  * parameters can quote any input or output, so they remain only if the reader may read all the originals: a shared copy
  * may have been renamed on purpose. `identifiers` are the element names visible to the reader in copied collections.
  */
-export function redactedJob(
+export function redactJob(
   job: JobRecord,
-  rename: Rename,
-  mayRead: MayRead,
+  rename: ItemIdMapper,
+  mayRead: ReadPermissionCheck,
   identifiers?: ReadonlySet<string>,
 ): JobRecord {
-  const anonymous = mapReferences(job.params, (reference) => {
+  const anonymous = mapDataReferences(job.params, (reference) => {
     const { element_identifier: identifier, ...unnamed } = reference;
     return mayRead(kindNamedBy(reference), String(reference.id)) || identifiers?.has(String(identifier))
       ? reference
@@ -106,7 +106,7 @@ export function redactedJob(
     outcomeRivals: _rivals,
     submittedInputs: _submitted,
     ...renamed
-  } = renamedJob({ ...job, params: anonymous }, (kind, id) => {
+  } = remapJobItemIds({ ...job, params: anonymous }, (kind, id) => {
     isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);
     return rename(kind, id);
   });
@@ -114,7 +114,7 @@ export function redactedJob(
   const { request_json: _request, ...harmless } = renamed.params;
   // Blank the URL instead of removing it, or a rerun would silently use the tool's default URL.
   if ('URL' in harmless) harmless.URL = '';
-  const params = isUpload(job) && !isComplete ? {} : harmless;
+  const params = isUploadJob(job) && !isComplete ? {} : harmless;
   if (outcome === undefined) return { ...renamed, params };
   const { message: _message, stdoutBlob: _stdout, stderrBlob: _stderr, ...silent } = outcome;
   const shown = isComplete ? outcome : { ...silent, stdout: '', stderr: '' };

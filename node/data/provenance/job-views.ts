@@ -1,28 +1,35 @@
 /** Rewrites a job to refer to the copies of its inputs and outputs that a reader owns or may read. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { type Rename, redactedJob, renamedJob } from './job-references.js';
-import { type Counterparts, counterpartsIn, itemOf, type MayRead } from './lineage.js';
+import { type ItemIdMapper, redactJob, remapJobItemIds } from './job-references.js';
+import { findHistoryItem, indexCopiesInHistory, type ReadPermissionCheck, type RelatedCopyIndex } from './lineage.js';
 
 /** Creates an id mapper that keeps a readable item's id, and otherwise returns the id of its closest copy. */
-export function readableName(mayRead: MayRead, counterparts: Counterparts | undefined): Rename {
+export function createReadableIdMapper(
+  mayRead: ReadPermissionCheck,
+  counterparts: RelatedCopyIndex | undefined,
+): ItemIdMapper {
   return (kind, id) => (mayRead(kind, id) ? id : counterparts?.find(id));
 }
 
 /** Redacts a job for a reader other than its owner, who may have reached it through a shared copy of its history. */
-export async function jobForReader(view: AccountView, job: JobRecord, mayRead: MayRead): Promise<JobRecord> {
+export async function redactJobForReader(
+  view: AccountView,
+  job: JobRecord,
+  mayRead: ReadPermissionCheck,
+): Promise<JobRecord> {
   const isOpen = Object.values(job.inputs).every((list) => list.every(({ kind, id }) => mayRead(kind, id)));
   const history = view.changes?.itemsBehind(job.id).find(({ kind, id }) => mayRead(kind, id))?.history;
   const isDirect = history === undefined || (isOpen && history === job.history);
-  const copies = isDirect ? undefined : await counterpartsIn(view, history, mayRead);
-  return redactedJob(job, readableName(mayRead, copies), mayRead, copies?.identifiers);
+  const copies = isDirect ? undefined : await indexCopiesInHistory(view, history, mayRead);
+  return redactJob(job, createReadableIdMapper(mayRead, copies), mayRead, copies?.identifiers);
 }
 
 /**
  * Chooses the history for rerunning a job. Among the histories with a non-deleted output or a copy of one, it prefers
  * the user's current history, then the job's own.
  */
-export function rerunHistory(view: AccountView, job: JobRecord, current: string | undefined): string {
+export function chooseRerunHistory(view: AccountView, job: JobRecord, current: string | undefined): string {
   const histories = new Set<string>();
   for (const { kind, id, history } of view.changes?.itemsBehind(job.id) ?? []) {
     if (!histories.has(history) && isLive(view.get('history', history)) && isLive(view.get(kind, id))) {
@@ -36,16 +43,16 @@ export function rerunHistory(view: AccountView, job: JobRecord, current: string 
  * Returns the parameters for rerunning a job of `owner`, with its inputs replaced by their copies in a history of
  * `view`.
  */
-export async function rerunState(
+export async function buildRerunParams(
   owner: AccountView,
   job: JobRecord,
   view: AccountView,
   history: string,
 ): Promise<JsonObject> {
-  const isInHistory = (id: string) => itemOf(view, id)?.history === history;
+  const isInHistory = (id: string) => findHistoryItem(view, id)?.history === history;
   if (Object.values(job.inputs).every((list) => list.every(({ id }) => isInHistory(id)))) return job.params;
-  const copies = await counterpartsIn(view, history);
-  return renamedJob(job, (_, id) => (isInHistory(id) ? id : (copies.find(id, owner) ?? id))).params;
+  const copies = await indexCopiesInHistory(view, history);
+  return remapJobItemIds(job, (_, id) => (isInHistory(id) ? id : (copies.find(id, owner) ?? id))).params;
 }
 
 function isLive(record: { deleted?: boolean | undefined; purged?: boolean } | undefined): boolean {

@@ -3,28 +3,28 @@
  * are pure.
  * Ids can be enumerated, so an id alone grants nothing. A reader needs a path to an item (a readable history, page,
  * visualization or library, or a permission that the owner set), and must satisfy the item's restriction. `mayReadItem`
- * makes that decision for every route. See docs/decisions/058-private-unless-shared.md.
+ * makes that decision for every route. See docs/design/decisions/058-private-unless-shared.md.
  */
 import {
   type AccountView,
   type DatasetRecord,
-  isPurged,
-  isVisitor,
+  isAccountPurged,
+  isAnonymousAccount,
   type JobRecord,
   type LibraryRecord,
-  type Shown,
+  type SharingFields,
 } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { datasetsIn } from '../collections/places.js';
-import { isUpload } from '../datasets/job-state.js';
-import type { MayRead } from '../provenance/lineage.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { iterateCollectionDatasets } from '../collections/traversal.js';
+import { isUploadJob } from '../datasets/job-state.js';
+import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { sharingErrors } from './errors.js';
-import { referencedIds } from './references.js';
-import { isGrant, restrictionOf } from './restrictions.js';
+import { getIndirectlySharedIds } from './references.js';
+import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
 
 export type ItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
 
-export interface Reader {
+export interface AccessRequester {
   /** The reader's own account. Undefined for an anonymous caller and for the master key. */
   view: AccountView | undefined;
   admin: boolean;
@@ -32,7 +32,7 @@ export interface Reader {
   isProxied?: boolean;
   /** Whether the request came through a proxy that this owner's placement rules forbid. */
   hasForbiddenProxy?: (owner: string) => boolean;
-  /** The `linkKey` of each sharing link that the reader's session has presented. */
+  /** The `getSharingLinkKey` of each sharing link that the reader's session has presented. */
   links?: ReadonlySet<string> | undefined;
   /**
    * Request id, set if this object is used for only one request. It enables caching of expensive intermediate results.
@@ -41,7 +41,7 @@ export interface Reader {
 }
 
 /** The node-level roles and settings that access decisions need in addition to the owner's account log. */
-export interface Community {
+export interface NodeAccessPolicy {
   /**
    * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
    */
@@ -60,9 +60,9 @@ export interface Community {
 }
 
 /** Returns the account id of a signed-in reader. Undefined for an anonymous user, even one with a temporary account. */
-export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
+export function getSignedInAccount({ view }: Pick<AccessRequester, 'view'>): string | undefined {
   const record = view?.get('account', view.account);
-  return record && isVisitor(record) ? undefined : view?.account;
+  return record && isAnonymousAccount(record) ? undefined : view?.account;
 }
 
 /**
@@ -70,88 +70,100 @@ export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
  * including administrators, because a copy would be replicated outside the institution; the master key has no account
  * and is exempt. Other data is denied if the request came through a proxy that the owner's rules forbid.
  */
-export function isKeptLocal(reader: Reader, owner: string, policy: Pick<Community, 'isLocalOnly'>): boolean {
+export function isBlockedByPlacement(
+  reader: AccessRequester,
+  owner: string,
+  policy: Pick<NodeAccessPolicy, 'isLocalOnly'>,
+): boolean {
   if (!policy.isLocalOnly?.(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
   return reader.view ? !policy.isLocalOnly(reader.view.account) : !isAdminInside(reader);
 }
 
-function isAdminInside({ admin, isProxied }: Reader): boolean {
+function isAdminInside({ admin, isProxied }: AccessRequester): boolean {
   return admin && !isProxied;
 }
 
 /** Whether the record is published or accessible by link. */
-export function isShared(record: Omit<Shown, 'sharedWith'>): boolean {
+export function isShared(record: Omit<SharingFields, 'sharedWith'>): boolean {
   return Boolean(record.importable || record.published) && !record.deleted && !record.purged;
 }
 
 /** Identifies a sharing link. It includes the slug, so changing the slug locks out the sessions that used the old link. */
-export function linkKey({ id = '', slug }: Pick<Shown, 'slug'> & { id?: string }): string {
-  return id + derivedId(id, 'link', slug ?? '').slice(0, 8);
+export function getSharingLinkKey({ id = '', slug }: Pick<SharingFields, 'slug'> & { id?: string }): string {
+  return id + deriveEntityId(id, 'link', slug ?? '').slice(0, 8);
 }
 
 /** Whether the reader may read a history, page, visualization or workflow. */
 export function mayRead(
-  reader: Reader,
+  reader: AccessRequester,
   owner: string,
-  record: Shown & { id?: string },
-  policy: Pick<Community, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
+  record: SharingFields & { id?: string },
+  policy: Pick<NodeAccessPolicy, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
 ): boolean {
-  if (isKeptLocal(reader, owner, policy)) return false;
+  if (isBlockedByPlacement(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
-  const account = userOf(reader);
+  const account = getSignedInAccount(reader);
   if (account === undefined && !policy.admitsVisitors) return false;
   if (record.published || (account !== undefined && Object.hasOwn(record.sharedWith, account))) return true;
-  return Boolean(record.importable && (reader.links?.has(linkKey(record)) || policy.isReadById?.(owner)));
+  return Boolean(record.importable && (reader.links?.has(getSharingLinkKey(record)) || policy.isReadById?.(owner)));
 }
 
 /**
  * Whether the reader may read a shareable item. Extends `mayRead`: a readable page of the owner that embeds `embedded`
  * counts as having the item's link.
  */
-export function mayReadShown(
-  reader: Reader,
+export function mayReadShareable(
+  reader: AccessRequester,
   view: AccountView,
-  record: Shown & { id: string },
-  policy: Community,
+  record: SharingFields & { id: string },
+  policy: NodeAccessPolicy,
   embedded = record.id,
 ): boolean {
   if (mayRead(reader, view.account, record, policy)) return true;
   if (!record.importable || !isReferenced(reader, view, embedded, policy)) return false;
-  return mayRead({ ...reader, links: new Set([linkKey(record)]) }, view.account, record, policy);
+  return mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, view.account, record, policy);
 }
 
-const referencesOfRequests = new WeakMap<Reader, { view: AccountView; ids: ReadonlySet<string> }>();
+const referencesOfRequests = new WeakMap<AccessRequester, { view: AccountView; ids: ReadonlySet<string> }>();
 
-function isReferenced(reader: Reader, view: AccountView, id: string, policy: Community): boolean {
+function isReferenced(reader: AccessRequester, view: AccountView, id: string, policy: NodeAccessPolicy): boolean {
   const known = referencesOfRequests.get(reader);
   if (known?.view === view) return known.ids.has(id);
-  const ids = referencedIds(view, (shown) => mayRead(reader, view.account, shown, policy));
+  const ids = getIndirectlySharedIds(view, (shown) => mayRead(reader, view.account, shown, policy));
   if (reader.request !== undefined) referencesOfRequests.set(reader, { view, ids });
   return ids.has(id);
 }
 
 /** Whether the reader may read a dataset, collection, job or invocation in its owner's `view`. */
-export function mayReadItem(reader: Reader, view: AccountView, kind: ItemKind, id: string, policy: Community): boolean {
+export function mayReadItem(
+  reader: AccessRequester,
+  view: AccountView,
+  kind: ItemKind,
+  id: string,
+  policy: NodeAccessPolicy,
+): boolean {
   const record = view.get(kind, id);
-  if (record === undefined || !isServed(view, id)) return false;
-  if (isKeptLocal(reader, view.account, policy)) {
+  if (record === undefined || !isRecordServable(view, id)) return false;
+  if (isBlockedByPlacement(reader, view.account, policy)) {
     // An administrator must still be able to inspect and cancel the work that runs on this node.
     return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
   }
   if (reader.admin || reader.view?.account === view.account) return true;
   const isReadable = (historyId: string, embedded?: string) => {
     const history = view.get('history', historyId);
-    return history !== undefined && mayReadShown(reader, view, history, policy, embedded);
+    return history !== undefined && mayReadShareable(reader, view, history, policy, embedded);
   };
   const hasPathTo = (dataset: DatasetRecord) => {
-    if (policy.isReadById?.(view.account) || mayManage(reader, view, dataset, policy)) return true;
-    if (libraryAround(view, dataset.history)) {
+    if (policy.isReadById?.(view.account) || mayManagePermissions(reader, view, dataset, policy)) return true;
+    if (findContainingLibrary(view, dataset.history)) {
       // Users who may restore a deleted library dataset can still see it.
-      return !isDeletedInLibrary(view, dataset) || mayManage(reader, view, { manage: dataset.modify }, policy);
+      return (
+        !isDeletedInLibrary(view, dataset) || mayManagePermissions(reader, view, { manage: dataset.modify }, policy)
+      );
     }
     if (view.get('history', dataset.history)?.deleted) return false;
-    if (isGrant(view, dataset) || isReadable(dataset.history)) return true;
+    if (isExplicitAccessGrant(view, dataset) || isReadable(dataset.history)) return true;
     return [dataset.id, id].some((embedded) => isReferenced(reader, view, embedded, policy));
   };
   const isOpen = (datasetId: string) => {
@@ -186,11 +198,11 @@ function areOutputsReadable(
   const kind = Object.keys(job.outputs).length > 0 ? 'dataset' : 'collection';
   const outputs = Object.entries(kind === 'dataset' ? job.outputs : (job.outputCollections ?? {}));
   // A copied or imported job may have no declared outputs, only discovered datasets.
-  if (outputs.length === 0) return !isUpload(job) && view.madeBy(job.id).some(isOpen.dataset);
+  if (outputs.length === 0) return !isUploadJob(job) && view.madeBy(job.id).some(isOpen.dataset);
   const isWhollyOpen = (id: string) => {
     if (!isOpen[kind](id)) return false;
     const record = kind === 'collection' ? view.get(kind, id) : undefined;
-    return record === undefined || [...datasetsIn(view, record)].every((one) => isOpen.dataset(one.id));
+    return record === undefined || [...iterateCollectionDatasets(view, record)].every((one) => isOpen.dataset(one.id));
   };
   const closed = new Map(outputs.filter(([, id]) => !isWhollyOpen(id)));
   if (closed.size === 0) return true;
@@ -202,7 +214,7 @@ function areOutputsReadable(
   // names.
   const isLeftBehind = (id: string) => {
     const record = view.get(kind, id);
-    return record?.deleted && !isUpload(job) && restrictionOf(view, record).length === 0;
+    return record?.deleted && !isUploadJob(job) && getRequiredRoles(view, record).length === 0;
   };
   return closed.size < outputs.length && [...closed.values()].every(isLeftBehind);
 }
@@ -210,14 +222,20 @@ function areOutputsReadable(
 /**
  * Creates a memoised read check for one request. Checking a job is expensive, because it reads all the job's outputs.
  */
-export function readableBy(reader: Reader, view: AccountView, policy: Community): MayRead {
+export function createReadPermissionCheck(
+  reader: AccessRequester,
+  view: AccountView,
+  policy: NodeAccessPolicy,
+): ReadPermissionCheck {
   const decided = new Map<string, boolean>();
-  const decide: MayRead = (kind, id) => {
+  const decide: ReadPermissionCheck = (kind, id) => {
     if (kind !== 'elements') return mayReadItem(reader, view, kind, id, policy);
     const record = mayRead('collection', id) ? view.get('collection', id) : undefined;
-    return record !== undefined && [...datasetsIn(view, record)].every((one) => mayRead('dataset', one.id));
+    return (
+      record !== undefined && [...iterateCollectionDatasets(view, record)].every((one) => mayRead('dataset', one.id))
+    );
   };
-  const mayRead: MayRead = (kind, id) => {
+  const mayRead: ReadPermissionCheck = (kind, id) => {
     const isAllowed = decided.get(kind + id) ?? decide(kind, id);
     decided.set(kind + id, isAllowed);
     return isAllowed;
@@ -225,7 +243,12 @@ export function readableBy(reader: Reader, view: AccountView, policy: Community)
   return mayRead;
 }
 
-export function mayReadDataset(reader: Reader, view: AccountView, { id }: DatasetRecord, policy: Community): boolean {
+export function mayReadDataset(
+  reader: AccessRequester,
+  view: AccountView,
+  { id }: DatasetRecord,
+  policy: NodeAccessPolicy,
+): boolean {
   return mayReadItem(reader, view, 'dataset', id, policy);
 }
 
@@ -233,9 +256,9 @@ export function mayReadDataset(reader: Reader, view: AccountView, { id }: Datase
  * Whether a record may still be served. A purged user's records may not, except libraries, which belong to the
  * institution.
  */
-export function isServed(view: AccountView, id: string): boolean {
-  if (!isPurged(view)) return true;
-  return Boolean(view.get('library', id) ?? libraryAround(view, view.get('dataset', id)?.history ?? id));
+export function isRecordServable(view: AccountView, id: string): boolean {
+  if (!isAccountPurged(view)) return true;
+  return Boolean(view.get('library', id) ?? findContainingLibrary(view, view.get('dataset', id)?.history ?? id));
 }
 
 function isDeletedInLibrary(view: AccountView, { deleted, history }: DatasetRecord): boolean {
@@ -249,12 +272,17 @@ function isDeletedInLibrary(view: AccountView, { deleted, history }: DatasetReco
 }
 
 /** Whether the restrictions of a dataset and of its library admit the reader. */
-function satisfiesRestrictions(reader: Reader, view: AccountView, record: DatasetRecord, policy: Community): boolean {
-  const account = userOf(reader);
-  const library = libraryAround(view, record.history);
-  if (library && !mayEnterLibrary(reader, view, library, policy)) return false;
-  if (account !== undefined) return hasAccess(account, view, record, policy);
-  if (!policy.admitsVisitors || restrictionOf(view, record).length > 0) return false;
+function satisfiesRestrictions(
+  reader: AccessRequester,
+  view: AccountView,
+  record: DatasetRecord,
+  policy: NodeAccessPolicy,
+): boolean {
+  const account = getSignedInAccount(reader);
+  const library = findContainingLibrary(view, record.history);
+  if (library && !mayAccessLibrary(reader, view, library, policy)) return false;
+  if (account !== undefined) return hasAllRequiredRoles(account, view, record, policy);
+  if (!policy.admitsVisitors || getRequiredRoles(view, record).length > 0) return false;
   // For an anonymous user, a reference in a page or collection is not enough: the owner must have shared the data
   // itself.
   const history = view.get('history', record.history);
@@ -262,42 +290,42 @@ function satisfiesRestrictions(reader: Reader, view: AccountView, record: Datase
 }
 
 /** Returns the library that contains a folder. A library dataset's `history` field holds its folder id. */
-export function libraryAround(view: AccountView, folder: string): LibraryRecord | undefined {
+export function findContainingLibrary(view: AccountView, folder: string): LibraryRecord | undefined {
   const library = view.get('libraryFolder', folder)?.library;
   return library === undefined ? undefined : view.get('library', library);
 }
 
 /** Whether the reader may access a library. `view` is the account of the library's owner. */
-export function mayEnterLibrary(
-  reader: Reader,
+export function mayAccessLibrary(
+  reader: AccessRequester,
   view: AccountView,
   { access, deleted }: Pick<LibraryRecord, 'access' | 'deleted'>,
-  policy: Community,
+  policy: NodeAccessPolicy,
 ): boolean {
-  if (isKeptLocal(reader, view.account, policy)) return false;
+  if (isBlockedByPlacement(reader, view.account, policy)) return false;
   if (reader.admin || reader.view?.account === view.account) return true;
-  const account = userOf(reader);
+  const account = getSignedInAccount(reader);
   if (deleted) return false;
   if (!access?.length) return account !== undefined || policy.admitsVisitors;
   return account !== undefined && access.some((role) => hasRole(account, view, role, policy));
 }
 
 /** Whether an account other than the owner's has all the roles of a dataset's restriction. */
-export function hasAccess(
+export function hasAllRequiredRoles(
   account: string,
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-  policy: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<NodeAccessPolicy, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
-  return restrictionOf(view, record).every((role) => hasRole(account, view, role, policy));
+  return getRequiredRoles(view, record).every((role) => hasRole(account, view, role, policy));
 }
 
 /** Whether the reader may change a dataset's permissions. */
-export function mayManage(
-  reader: Reader,
+export function mayManagePermissions(
+  reader: AccessRequester,
   view: AccountView,
   { manage }: Pick<DatasetRecord, 'manage'>,
-  policy: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<NodeAccessPolicy, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   const account = reader.view?.account;
   if (reader.admin || account === view.account) return true;
@@ -313,7 +341,7 @@ export function hasRole(
   account: string,
   view: AccountView,
   role: string,
-  policy: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<NodeAccessPolicy, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   if (role === account || view.get('role', role)?.users.includes(account)) return true;
   if (!policy.rolesOf(account, view.account).has(role)) return false;

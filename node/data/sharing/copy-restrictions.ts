@@ -8,18 +8,18 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { RESTRICTIONS_PER_CALL, type RestrictionChange } from '../../../protocol/calls/account.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { type ChangeWriter, writerOf } from '../bulk/changes.js';
-import type { Step } from '../bulk/plan.js';
+import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import type { BulkStep } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { LibraryFinder, type LibraryHost } from '../libraries/library-finder.js';
 import { LibraryWriter } from '../libraries/library-writer.js';
-import { libraryAround } from './access.js';
-import type { AtOtherHomes } from './owners.js';
-import { COPY_DEPTH_MAX, isSameRoles, restrictionDraft, restrictionOf } from './restrictions.js';
+import { findContainingLibrary } from './access.js';
+import type { RemoteAccounts } from './owners.js';
+import { buildRestrictionDraft, COPY_DEPTH_MAX, getRequiredRoles, isSameRoles } from './restrictions.js';
 
-export interface LibrariesElsewhere {
+export interface RemoteLibraries {
   restrictCopies(account: string, changes: RestrictionChange[]): Promise<void>;
 }
 
@@ -27,8 +27,8 @@ export interface CopyRestrictionsDeps {
   log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
   libraryHost?: LibraryHost | undefined;
   changes?: ChangeWriter;
-  otherHomes?: () => AtOtherHomes;
-  elsewhere?: () => LibrariesElsewhere;
+  otherHomes?: () => RemoteAccounts;
+  elsewhere?: () => RemoteLibraries;
 }
 
 export class CopyRestrictions {
@@ -48,7 +48,7 @@ export class CopyRestrictions {
     const failures: Error[] = [];
     for (const account of creators) {
       const view = await log.view(account, { inPassing: true });
-      await new Slices('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
+      await new EventLoopYielder('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
       const relevant = changes.filter(({ dataset }) => libraryCopies(view, dataset).length > 0);
       if (relevant.length === 0) continue;
       await this.restrictAtHomeNode(account, relevant).catch((cause: unknown) => {
@@ -57,7 +57,7 @@ export class CopyRestrictions {
     }
     // Copies outside a library owner's log are restricted with `library.edited` entries, which need no other node.
     for (const view of libraries.filter(({ hasContributions }) => hasContributions)) {
-      await new Slices('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
+      await new EventLoopYielder('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
       const draftsFor = (change: RestrictionChange) =>
         libraryCopies(view, change.dataset)
           .filter(({ id }) => view.contains(id))
@@ -75,7 +75,7 @@ export class CopyRestrictions {
 
   /** Applies restriction changes to the copies in the libraries of an account whose home is this node. */
   async inLibrariesOf(account: string, changes: readonly RestrictionChange[]): Promise<void> {
-    await writerOf(this.deps).write(account, {
+    await getChangeWriter(this.deps).write(account, {
       name: 'restricting library copies',
       *steps(now) {
         yield* indexCopies(now, ['libraryFolder']);
@@ -105,11 +105,11 @@ export class CopyRestrictions {
  * Generates the steps that apply `access` to the owner's other copies of `datasets`. Returns the changes for
  * `inLibraries`.
  */
-export function* ownCopySteps(
+export function* generateCopyRestrictions(
   view: AccountView,
   datasets: readonly DatasetRecord[],
   access: string[],
-): Generator<Step | undefined, RestrictionChange[]> {
+): Generator<BulkStep | undefined, RestrictionChange[]> {
   yield* indexCopies(view, ['history', 'libraryFolder']);
   const chosen = new Set(datasets.map(({ id }) => id));
   const changes = new Map<string, RestrictionChange>();
@@ -130,9 +130,9 @@ export function* ownCopySteps(
  * purpose.
  */
 function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: RestrictionChange) {
-  const own = restrictionOf(view, copy);
+  const own = getRequiredRoles(view, copy);
   const next = [...new Set([...own, ...access])];
-  return isSameRoles(own, next) ? undefined : restrictionDraft(copy.id, next);
+  return isSameRoles(own, next) ? undefined : buildRestrictionDraft(copy.id, next);
 }
 
 /**
@@ -141,16 +141,16 @@ function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: 
  */
 function originalOf(view: AccountView, dataset: DatasetRecord): DatasetRecord {
   let at = dataset;
-  for (let depth = 0; depth < COPY_DEPTH_MAX && !libraryAround(view, at.history); depth += 1) {
+  for (let depth = 0; depth < COPY_DEPTH_MAX && !findContainingLibrary(view, at.history); depth += 1) {
     const source = view.get('dataset', at.copiedFrom ?? '');
-    if (source === undefined || libraryAround(view, source.history)) break;
+    if (source === undefined || findContainingLibrary(view, source.history)) break;
     at = source;
   }
   return at;
 }
 
 function libraryCopies(view: AccountView, original: string): DatasetRecord[] {
-  return descendants(view, original, ({ history }) => libraryAround(view, history) !== undefined);
+  return descendants(view, original, ({ history }) => findContainingLibrary(view, history) !== undefined);
 }
 
 function descendants(view: AccountView, original: string, accept: (copy: DatasetRecord) => boolean): DatasetRecord[] {

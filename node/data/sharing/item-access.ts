@@ -1,22 +1,22 @@
 /** Finds the owner of a dataset, collection, job or invocation, and rejects readers that fail `mayReadItem`. */
-import type { AccountView, DatasetRecord, JobRecord, Records } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, JobRecord, RecordsByKind } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
-import { librariesAround } from '../libraries/library-finder.js';
-import { redactedJob, renamedJob } from '../provenance/job-references.js';
-import { jobForReader, readableName } from '../provenance/job-views.js';
-import { counterpartsIn, type MayRead } from '../provenance/lineage.js';
+import { getCandidateLibraryIds } from '../libraries/library-finder.js';
+import { redactJob, remapJobItemIds } from '../provenance/job-references.js';
+import { createReadableIdMapper, redactJobForReader } from '../provenance/job-views.js';
+import { indexCopiesInHistory, type ReadPermissionCheck } from '../provenance/lineage.js';
 import {
-  type Community,
+  type AccessRequester,
+  createReadPermissionCheck,
   type ItemKind,
   mayReadDataset,
   mayReadItem,
-  mayReadShown,
-  type Reader,
-  readableBy,
+  mayReadShareable,
+  type NodeAccessPolicy,
 } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
-import { noteRead, type Owners } from './owners.js';
+import { auditRead, type OwnerLookup } from './owners.js';
 
 /**
  * Access-checked item lookup. Each `…Holder` method returns the view of the item's owner, or undefined if there is no
@@ -24,15 +24,15 @@ import { noteRead, type Owners } from './owners.js';
  */
 export class ItemAccess {
   constructor(
-    private readonly owners: Pick<Owners, 'viewWith'>,
-    private readonly policy: Community,
+    private readonly owners: Pick<OwnerLookup, 'viewWith'>,
+    private readonly policy: NodeAccessPolicy,
   ) {}
 
   /**
    * Returns the account view that contains a dataset, after checking read access.
    * @throws `datasets/not-accessible`
    */
-  holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
+  holderOf(reader: AccessRequester, dataset: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'dataset', dataset, () => datasetErrors('not-accessible'));
   }
 
@@ -40,7 +40,7 @@ export class ItemAccess {
    * Returns the account view that contains a collection, after checking read access.
    * @throws `histories/not-accessible`
    */
-  collectionHolder(reader: Reader, collection: string): Promise<AccountView | undefined> {
+  collectionHolder(reader: AccessRequester, collection: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'collection', collection, () => historyErrors('not-accessible'));
   }
 
@@ -48,12 +48,12 @@ export class ItemAccess {
    * Returns the account view that contains a job, after checking read access.
    * @throws `jobs/not-accessible`
    */
-  jobHolder(reader: Reader, job: string): Promise<AccountView | undefined> {
+  jobHolder(reader: AccessRequester, job: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'job', job, () => jobAccessErrors('not-accessible'));
   }
 
   /** Returns the account view that contains an invocation; undefined if it is missing or the reader may not read it. */
-  invocationHolder(reader: Reader, invocation: string): Promise<AccountView | undefined> {
+  invocationHolder(reader: AccessRequester, invocation: string): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, 'invocation', invocation);
   }
 
@@ -63,12 +63,12 @@ export class ItemAccess {
   }
 
   /** Whether the reader may read the history that contains an item. */
-  mayReadAround(reader: Reader, view: AccountView, { history }: { history: string }): boolean {
+  mayReadAround(reader: AccessRequester, view: AccountView, { history }: { history: string }): boolean {
     const record = view.get('history', history);
-    return record !== undefined && mayReadShown(reader, view, record, this.policy);
+    return record !== undefined && mayReadShareable(reader, view, record, this.policy);
   }
 
-  mayRead(reader: Reader, view: AccountView, dataset: DatasetRecord): boolean {
+  mayRead(reader: AccessRequester, view: AccountView, dataset: DatasetRecord): boolean {
     return mayReadDataset(reader, view, dataset, this.policy);
   }
 
@@ -76,7 +76,7 @@ export class ItemAccess {
    * Returns the owner's view filtered to what the reader may read, for responses that follow references to inputs or
    * originals.
    */
-  visibleTo(reader: Reader, view: AccountView): Pick<AccountView, 'account' | 'get'> {
+  visibleTo(reader: AccessRequester, view: AccountView): Pick<AccountView, 'account' | 'get'> {
     if (readsAll(reader, view)) return view;
     const mayRead = this.readableBy(reader, view);
     const isVisible = (kind: string, id: string) =>
@@ -86,35 +86,39 @@ export class ItemAccess {
     return { account: view.account, get: (kind, id) => (isVisible(kind, id) ? view.get(kind, id) : undefined) };
   }
 
-  readableBy(reader: Reader, view: AccountView): MayRead {
-    return readableBy(reader, view, this.policy);
+  readableBy(reader: AccessRequester, view: AccountView): ReadPermissionCheck {
+    return createReadPermissionCheck(reader, view, this.policy);
   }
 
   /** Returns the job with the details that the reader may not see removed. */
-  async shownJob(reader: Reader, view: AccountView, job: JobRecord): Promise<JobRecord> {
-    return readsAll(reader, view) ? job : jobForReader(view, job, this.readableBy(reader, view));
+  async shownJob(reader: AccessRequester, view: AccountView, job: JobRecord): Promise<JobRecord> {
+    return readsAll(reader, view) ? job : redactJobForReader(view, job, this.readableBy(reader, view));
   }
 
   /** Like `visibleTo`, but jobs refer to the copies in the dataset's history instead of to unreadable items. */
-  async provenanceFor(reader: Reader, view: AccountView, dataset: DatasetRecord): Promise<Pick<AccountView, 'get'>> {
+  async provenanceFor(
+    reader: AccessRequester,
+    view: AccountView,
+    dataset: DatasetRecord,
+  ): Promise<Pick<AccountView, 'get'>> {
     if (readsAll(reader, view) && dataset.copiedFrom === undefined) return view;
     const mayRead = this.readableBy(reader, view);
-    const copies = await counterpartsIn(view, dataset.history, mayRead);
-    const rename = readableName(mayRead, copies);
+    const copies = await indexCopiesInHistory(view, dataset.history, mayRead);
+    const rename = createReadableIdMapper(mayRead, copies);
     const rewritten = (job: JobRecord) =>
-      readsAll(reader, view) ? renamedJob(job, rename) : redactedJob(job, rename, mayRead, copies.identifiers);
+      readsAll(reader, view) ? remapJobItemIds(job, rename) : redactJob(job, rename, mayRead, copies.identifiers);
     const visible = this.visibleTo(reader, view);
     return {
       get(kind, id) {
         const job = kind === 'job' ? visible.get('job', id) : undefined;
-        return job ? (rewritten(job) as Records[typeof kind]) : visible.get(kind, id);
+        return job ? (rewritten(job) as RecordsByKind[typeof kind]) : visible.get(kind, id);
       },
     };
   }
 
-  private async findOwnerView(reader: Reader, kind: ItemKind, id: string, createError?: () => Error) {
+  private async findOwnerView(reader: AccessRequester, kind: ItemKind, id: string, createError?: () => Error) {
     // The reader's own record of a library's dataset may lack the edits in other logs.
-    const isInLibrary = kind === 'dataset' && reader.view && librariesAround(reader.view, id).length > 0;
+    const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIds(reader.view, id).length > 0;
     if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
     const view = await this.owners.viewWith(id);
     if (view?.get(kind, id) === undefined) return undefined;
@@ -122,11 +126,11 @@ export class ItemAccess {
       if (createError) throw createError();
       return undefined;
     }
-    noteRead(this.policy, reader, view, kind, id);
+    auditRead(this.policy, reader, view, kind, id);
     return view;
   }
 }
 
-function readsAll(reader: Reader, view: AccountView): boolean {
+function readsAll(reader: AccessRequester, view: AccountView): boolean {
   return reader.admin || reader.view?.account === view.account;
 }

@@ -3,35 +3,35 @@
  * log's indexes, so that unrelated accounts are not loaded.
  */
 
-import { EVERYBODY } from '../../../protocol/account/kind.js';
+import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
 import {
   type AccountView,
-  isPurged,
+  isAccountPurged,
   type RecordKind,
-  type Records,
-  type ShownKind,
+  type RecordsByKind,
+  type ShareableItemKind,
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { Listed } from '../../../protocol/log/shareable.js';
+import type { SharedRecordRef } from '../../../protocol/log/shareable.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { LibraryFinder, type LibraryHost, librariesAround } from '../libraries/library-finder.js';
+import { getCandidateLibraryIds, LibraryFinder, type LibraryHost } from '../libraries/library-finder.js';
 import type { LibraryView } from '../libraries/library-view.js';
-import { type Community, isServed, type Reader } from './access.js';
+import { type AccessRequester, isRecordServable, type NodeAccessPolicy } from './access.js';
 import { sharingErrors } from './errors.js';
 
 /** Maximum number of other users' items considered for one list. */
 const LISTED_MAX = 10_000;
 
-export interface Owned<K extends ShownKind> {
+export interface RecordWithOwner<K extends ShareableItemKind> {
   account: string;
   view: AccountView;
-  record: Records[K];
+  record: RecordsByKind[K];
 }
-export type OwnedHistory = Owned<'history'>;
+export type OwnedHistory = RecordWithOwner<'history'>;
 
 /** Access to the items of accounts whose home is another node. */
-export interface AtOtherHomes {
+export interface RemoteAccounts {
   /**
    * Looks up in the network which account owns an entity id.
    * @throws `sharing/unconfirmed`
@@ -50,7 +50,7 @@ export interface AtOtherHomes {
   isForbidden?(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. */
   currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
-  /** Returns the accounts that share items with an account or with `EVERYBODY`. Undefined if no peer responds. */
+  /** Returns the accounts that share items with an account or with `PUBLISHED_INDEX_KEY`. Undefined if no peer responds. */
   ownersShowing?(audience: string): Promise<string[] | undefined>;
   /** Queries the member nodes for the account with a public name. */
   named?(username: string): Promise<string | undefined>;
@@ -61,24 +61,30 @@ export interface ListOptions {
   isPart?: boolean;
 }
 
-export interface OwnersDeps {
+export interface OwnerLookupDeps {
   log: Pick<AccountLog, 'accounts' | 'view' | 'ownerOf' | 'listedFor'>;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   libraryHost?: LibraryHost | undefined;
-  otherHomes?: () => AtOtherHomes;
+  otherHomes?: () => RemoteAccounts;
   /** Updates the log of the owner's institution, whose roles determine who may read the owner's data. */
   refreshRights?: (owner: string) => Promise<void>;
 }
 
 /** Adds a read to the audit log, unless the reader is the owner. */
-export function noteRead(policy: Community, reader: Reader, owner: AccountView, kind: string, id: string): void {
+export function auditRead(
+  policy: NodeAccessPolicy,
+  reader: AccessRequester,
+  owner: AccountView,
+  kind: string,
+  id: string,
+): void {
   const actor = reader.view?.account;
   if (actor !== owner.account) policy.onRead?.({ actor, owner: owner.account, kind, id });
 }
 
-export class Owners {
-  constructor(private readonly deps: OwnersDeps) {}
+export class OwnerLookup {
+  constructor(private readonly deps: OwnerLookupDeps) {}
 
   /**
    * Returns the view of the account that owns an entity id. For a library record, returns the view of the whole
@@ -88,21 +94,21 @@ export class Owners {
     const account = (await this.deps.log.ownerOf(id)) ?? (await this.deps.otherHomes?.().ownerOf(id));
     if (account === undefined) return undefined;
     const view = await this.viewOf(account);
-    for (const library of librariesAround(view, id)) {
+    for (const library of getCandidateLibraryIds(view, id)) {
       const whole = await new LibraryFinder(this.deps).open(library, account);
       if (!whole?.contains(id)) continue;
       // The permissions are in the library owner's log, so this node's copy of that log must be up to date too.
       await this.viewOf(whole.account);
       if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution)) throw sharingErrors('rights-unconfirmed');
-      return isServed(whole, id) ? whole : undefined;
+      return isRecordServable(whole, id) ? whole : undefined;
     }
-    return isServed(view, id) ? view : undefined;
+    return isRecordServable(view, id) ? view : undefined;
   }
 
   /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
   async libraries(): Promise<LibraryView[]> {
     const others = this.deps.otherHomes?.();
-    const publishers = (await others?.ownersShowing?.(EVERYBODY)) ?? [];
+    const publishers = (await others?.ownersShowing?.(PUBLISHED_INDEX_KEY)) ?? [];
     await Promise.all([this.refreshPublished(), this.deps.libraryHost?.refresh(publishers.filter(isInstitutionLog))]);
     const all = await new LibraryFinder(this.deps).all();
     const current = await others?.currentAmong?.(
@@ -124,12 +130,16 @@ export class Owners {
     return this.deps.log.view(account);
   }
 
-  async sharedWith<K extends ShownKind>(kind: K, account: string, options?: ListOptions): Promise<Owned<K>[]> {
+  async sharedWith<K extends ShareableItemKind>(
+    kind: K,
+    account: string,
+    options?: ListOptions,
+  ): Promise<RecordWithOwner<K>[]> {
     return this.listedFor(kind, account, options);
   }
 
-  async published<K extends ShownKind>(kind: K, options?: ListOptions): Promise<Owned<K>[]> {
-    return this.listedFor(kind, EVERYBODY, options);
+  async published<K extends ShareableItemKind>(kind: K, options?: ListOptions): Promise<RecordWithOwner<K>[]> {
+    return this.listedFor(kind, PUBLISHED_INDEX_KEY, options);
   }
 
   /** Updates the local copies of accounts with published items. Call this before listing those items. */
@@ -137,20 +147,20 @@ export class Owners {
     await this.deps.otherHomes?.().refreshPublished();
   }
 
-  async find<K extends ShownKind>(kind: K, id: string): Promise<Owned<K> | undefined> {
+  async find<K extends ShareableItemKind>(kind: K, id: string): Promise<RecordWithOwner<K> | undefined> {
     const view = await this.viewWith(id);
     const record = view?.get(kind, id);
     return view && record ? { account: view.account, view, record } : undefined;
   }
 
   /**
-   * Lists the items that are published (`EVERYBODY`) or shared with an account, omitting owners whose log may be stale.
+   * Lists the items that are published (`PUBLISHED_INDEX_KEY`) or shared with an account, omitting owners whose log may be stale.
    * @throws `sharing/unconfirmed` if the list may be empty only because nodes are not responding
    */
-  async listed(kind: RecordKind, audience: string, { isPart = false }: ListOptions = {}): Promise<Listed[]> {
+  async listed(kind: RecordKind, audience: string, { isPart = false }: ListOptions = {}): Promise<SharedRecordRef[]> {
     const others = this.deps.otherHomes?.();
     if (others?.ownersShowing === undefined || others.currentAmong === undefined) {
-      await (audience === EVERYBODY ? others?.refreshPublished() : others?.refreshSharedWith(audience));
+      await (audience === PUBLISHED_INDEX_KEY ? others?.refreshPublished() : others?.refreshSharedWith(audience));
       return this.listLocally(kind, audience);
     }
     const named = await others.ownersShowing(audience);
@@ -166,28 +176,32 @@ export class Owners {
     return listed;
   }
 
-  private async listLocally(kind: RecordKind, audience: string): Promise<Listed[]> {
-    const listed: Listed[] = [];
+  private async listLocally(kind: RecordKind, audience: string): Promise<SharedRecordRef[]> {
+    const listed: SharedRecordRef[] = [];
     for await (const one of this.deps.log.listedFor(audience, kind)) if (listed.push(one) >= LISTED_MAX) break;
     return listed;
   }
 
-  private async listedFor<K extends ShownKind>(kind: K, audience: string, options?: ListOptions): Promise<Owned<K>[]> {
-    const found: Owned<K>[] = [];
+  private async listedFor<K extends ShareableItemKind>(
+    kind: K,
+    audience: string,
+    options?: ListOptions,
+  ): Promise<RecordWithOwner<K>[]> {
+    const found: RecordWithOwner<K>[] = [];
     for (const { id, account } of await this.listed(kind, audience, options)) {
       const view = await this.deps.log.view(account, { inPassing: true });
       const record = view.get(kind, id);
-      if (record && !isPurged(view)) found.push({ account, view, record });
+      if (record && !isAccountPurged(view)) found.push({ account, view, record });
     }
     return found;
   }
 
   /** Returns all items of a kind that this node knows, for administrators. */
-  async all<K extends ShownKind>(kind: K): Promise<Owned<K>[]> {
-    const found: Owned<K>[] = [];
+  async all<K extends ShareableItemKind>(kind: K): Promise<RecordWithOwner<K>[]> {
+    const found: RecordWithOwner<K>[] = [];
     for await (const account of this.deps.log.accounts()) {
       const view = await this.deps.log.view(account, { inPassing: true });
-      if (!isPurged(view)) for (const record of view.list(kind)) found.push({ account, view, record });
+      if (!isAccountPurged(view)) for (const record of view.list(kind)) found.push({ account, view, record });
     }
     return found;
   }

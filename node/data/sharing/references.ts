@@ -3,9 +3,9 @@
  * histories, and the ids in a page or a saved visualization. Only the owner's records count, so referring to another
  * user's id grants nothing.
  */
-import type { AccountView, CollectionRecord, Shown } from '../../../protocol/account/records.js';
-import { collectionsIn } from '../collections/places.js';
-import { itemsIn } from '../histories/item-walk.js';
+import type { AccountView, CollectionRecord, SharingFields } from '../../../protocol/account/records.js';
+import { iterateNestedCollections } from '../collections/traversal.js';
+import { iterateHistoryRecords } from '../histories/item-walk.js';
 
 /** Matches an id used as a directive's argument, a JSON field, a link or an HTML embed, but not in running text. */
 const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|History|Workflow)-)([0-9a-f]{16})\b/g;
@@ -16,12 +16,15 @@ const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|H
  */
 const idsByRecord = new WeakMap<object, readonly string[]>();
 
-export function referencesIn(text: string): string[] {
+export function extractEmbeddedIds(text: string): string[] {
   return Array.from(text.matchAll(REFERENCE), ([, id]) => id as string);
 }
 
 /** The ids that the readable histories, pages and visualizations of an owner refer to. */
-export function referencedIds(view: AccountView, isReadable: (shareable: Shown) => boolean): ReadonlySet<string> {
+export function getIndirectlySharedIds(
+  view: AccountView,
+  isReadable: (shareable: SharingFields) => boolean,
+): ReadonlySet<string> {
   const found = new Set<string>();
   const add = (record: object, list: () => string[]) => {
     const ids = idsByRecord.get(record) ?? list();
@@ -32,25 +35,29 @@ export function referencedIds(view: AccountView, isReadable: (shareable: Shown) 
   const pages = [...view.list('page')].filter(isReadable);
   const texts = new Map(pages.length > 0 ? Array.from(view.list('pageRevision'), (one) => [one.page, one]) : []);
   for (const revision of pages.flatMap(({ id }) => texts.get(id) ?? [])) {
-    add(revision, () => referencesIn((revision.text ?? []).join('')));
+    add(revision, () => extractEmbeddedIds((revision.text ?? []).join('')));
   }
   const saved = [...view.list('visualization')].filter(isReadable);
   const configs = new Map(
     saved.length > 0 ? Array.from(view.list('visualizationRevision'), (one) => [one.visualization, one]) : [],
   );
   for (const revision of saved.flatMap(({ id }) => configs.get(id) ?? [])) {
-    add(revision, () => referencesIn(JSON.stringify(revision.config)));
+    add(revision, () => extractEmbeddedIds(JSON.stringify(revision.config)));
   }
   for (const embedded of [...found].flatMap((id) => view.get('collection', id) ?? [])) {
     add(embedded, () => elementsOf(view, embedded));
   }
   for (const history of view.list('history')) {
     if (!isReadable(history)) continue;
-    add(history, () => [...itemsIn(view, history.id, 'collection')].flatMap((outer) => elementsOf(view, outer)));
+    add(history, () =>
+      [...iterateHistoryRecords(view, history.id, 'collection')].flatMap((outer) => elementsOf(view, outer)),
+    );
   }
   return found;
 }
 
 function elementsOf(view: AccountView, outer: CollectionRecord): string[] {
-  return outer.deleted ? [] : [...collectionsIn(view, outer)].flatMap(({ elements }) => elements.map(({ id }) => id));
+  return outer.deleted
+    ? []
+    : [...iterateNestedCollections(view, outer)].flatMap(({ elements }) => elements.map(({ id }) => id));
 }

@@ -1,5 +1,5 @@
 /** Interprets the roles in a dataset's `access`. All functions are pure. */
-import type { Draft } from '../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 
 /** Maximum number of `copiedFrom` links followed from a copy to its originals. */
@@ -9,7 +9,7 @@ export const COPY_DEPTH_MAX = 100;
  * Returns the roles that are all required to read a dataset. A copy without its own roles inherits its original's,
  * because 0.2.0 did not update existing copies when the original was restricted.
  */
-export function restrictionOf(
+export function getRequiredRoles(
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
 ): readonly string[] {
@@ -25,7 +25,7 @@ export function restrictionOf(
  * Whether the owner chose the dataset's roles, so that they let a reader in by themselves. Roles that the dataset inherited
  * from an input or an original, or received when its history was shared, only restrict it.
  */
-export function isGrant(view: AccountView, { access, grants, history: id }: DatasetRecord): boolean {
+export function isExplicitAccessGrant(view: AccountView, { access, grants, history: id }: DatasetRecord): boolean {
   if (access === undefined) return false;
   if (grants === true) return true;
   const history = view.get('history', id);
@@ -42,12 +42,12 @@ export function isSameRoles(a: readonly string[], b: readonly string[]): boolean
 }
 
 /** The entry that changes a dataset's restriction without granting anything. */
-export function restrictionDraft(id: string, access: readonly string[]): Draft {
+export function buildRestrictionDraft(id: string, access: readonly string[]): DraftEntry {
   return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
 }
 
 /** Applies default permissions to the entry of an imported history or dataset. A dataset keeps its other roles. */
-export function withDefaultAccess(draft: Draft, roles: readonly string[] | undefined): Draft {
+export function applyDefaultAccess(draft: DraftEntry, roles: readonly string[] | undefined): DraftEntry {
   const { type, payload } = draft;
   if (!roles?.length) return draft;
   if (type === 'history.created') return { type, payload: { ...payload, newAccess: [...roles] } };

@@ -3,27 +3,35 @@
  * are entries in the owner's log, so they apply on every node.
  */
 
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
-  isPurged,
-  type Records,
-  type Shown,
-  type ShownKind,
+  isAccountPurged,
+  type RecordsByKind,
+  type ShareableItemKind,
+  type SharingFields,
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { historyErrors } from '../histories/errors.js';
-import { type Community, isKeptLocal, linkKey, mayRead, mayReadShown, type Reader, userOf } from './access.js';
-import { type ListOptions, noteRead, type Owned, Owners, type OwnersDeps } from './owners.js';
-import { freeSlugFor, isSlug, slugsBeside } from './slugs.js';
+import {
+  type AccessRequester,
+  getSharingLinkKey,
+  getSignedInAccount,
+  isBlockedByPlacement,
+  mayRead,
+  mayReadShareable,
+  type NodeAccessPolicy,
+} from './access.js';
+import { auditRead, type ListOptions, OwnerLookup, type OwnerLookupDeps, type RecordWithOwner } from './owners.js';
+import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './slugs.js';
 
-export interface ShownThingsDeps extends OwnersDeps {
-  log: OwnersDeps['log'] & Pick<AccountLog, 'append'>;
-  community: Community;
+export interface ShareableItemsDeps extends OwnerLookupDeps {
+  log: OwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
+  community: NodeAccessPolicy;
 }
 
 /** Error factories for one kind of shareable item. */
-export interface ShownErrors {
+export interface ShareableItemErrors {
   notFound(id: string): Error;
   notAccessible(): Error;
   notOwner(): Error;
@@ -31,47 +39,47 @@ export interface ShownErrors {
   slugTaken(slug: string): Error;
 }
 
-export interface Person {
+export interface ShareRecipient {
   account: string;
   email: string;
 }
 
-export interface ShownChange {
+export interface SharingSettingsChange {
   published?: boolean | undefined;
   importable?: boolean | undefined;
   slug?: string | null | undefined;
 }
 
-type ShareableWithId = Shown & { id: string };
+type ShareableWithId = SharingFields & { id: string };
 
 /** Maximum number of individual users with whom one item can be shared. */
 const SHARED_WITH_MAX = 500;
 const SLUG_CHARS_MAX = 255;
 
-export class ShownThings<K extends ShownKind> {
-  private readonly owners: Owners;
+export class ShareableItems<K extends ShareableItemKind> {
+  private readonly owners: OwnerLookup;
 
   constructor(
-    private readonly deps: ShownThingsDeps,
+    private readonly deps: ShareableItemsDeps,
     private readonly kind: K,
-    private readonly errors: ShownErrors,
+    private readonly errors: ShareableItemErrors,
   ) {
-    this.owners = new Owners(deps);
+    this.owners = new OwnerLookup(deps);
   }
 
   /** Returns an item if the caller may read it: owned, shared or public, or any item for an administrator. */
-  async readable(reader: Reader, id: string): Promise<Owned<K>> {
+  async readable(reader: AccessRequester, id: string): Promise<RecordWithOwner<K>> {
     const mine = reader.view?.get(this.kind, id);
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
     const found = await this.owners.find(this.kind, id);
     if (found === undefined) throw this.errors.notFound(id);
-    if (!mayReadShown(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
-    noteRead(this.deps.community, reader, found.view, this.kind, id);
+    if (!mayReadShareable(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
+    auditRead(this.deps.community, reader, found.view, this.kind, id);
     return found;
   }
 
   /** Returns an item for modification. Throws unless the reader owns it. */
-  async changeable(reader: Reader, id: string): Promise<Records[K]> {
+  async changeable(reader: AccessRequester, id: string): Promise<RecordsByKind[K]> {
     const mine = reader.view?.get(this.kind, id);
     if (mine) return mine;
     const found = await this.owners.find(this.kind, id);
@@ -79,42 +87,43 @@ export class ShownThings<K extends ShownKind> {
   }
 
   /** Finds an item by its owner's public name and its slug. Undefined if there is none that the reader may see. */
-  async byLink(reader: Reader, username: string, slug: string): Promise<Owned<K> | undefined> {
+  async byLink(reader: AccessRequester, username: string, slug: string): Promise<RecordWithOwner<K> | undefined> {
     const account = await this.owners.named(username);
     if (account === undefined) return undefined;
     const view = await this.owners.viewOf(account);
-    if (isPurged(view)) return undefined;
+    if (isAccountPurged(view)) return undefined;
     for (const record of view.list(this.kind)) {
-      const { slug: own, deleted, purged } = record as Shown;
+      const { slug: own, deleted, purged } = record as SharingFields;
       if (own !== slug || deleted || purged) continue;
-      if (!mayRead({ ...reader, links: new Set([linkKey(record)]) }, account, record, this.deps.community)) continue;
-      noteRead(this.deps.community, reader, view, this.kind, record.id);
+      if (!mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, account, record, this.deps.community))
+        continue;
+      auditRead(this.deps.community, reader, view, this.kind, record.id);
       return { account, view, record };
     }
     return undefined;
   }
 
-  async published(reader?: Reader, options?: ListOptions): Promise<Owned<K>[]> {
-    if (reader && !userOf(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
+  async published(reader?: AccessRequester, options?: ListOptions): Promise<RecordWithOwner<K>[]> {
+    if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
     if (reader === undefined) return this.filterLocalOnly(found, undefined);
-    return found.filter(({ account }) => !isKeptLocal(reader, account, this.deps.community));
+    return found.filter(({ account }) => !isBlockedByPlacement(reader, account, this.deps.community));
   }
 
   /** Lists the items that other users have shared directly with the account. */
-  async sharedWith(account: string, options?: ListOptions): Promise<Owned<K>[]> {
+  async sharedWith(account: string, options?: ListOptions): Promise<RecordWithOwner<K>[]> {
     return this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
   }
 
   /** Removes the local-only items that the reader cannot open, because a list reveals names, annotations and tags. */
-  private filterLocalOnly(found: Owned<K>[], reader: string | undefined): Owned<K>[] {
+  private filterLocalOnly(found: RecordWithOwner<K>[], reader: string | undefined): RecordWithOwner<K>[] {
     const { community } = this.deps;
     if (reader !== undefined && community.isLocalOnly?.(reader)) return found;
     return found.filter(({ account }) => !community.isLocalOnly?.(account));
   }
 
   /** Lists the items of all users, for administrators. */
-  all(): Promise<Owned<K>[]> {
+  all(): Promise<RecordWithOwner<K>[]> {
     return this.owners.all(this.kind);
   }
 
@@ -126,7 +135,7 @@ export class ShownThings<K extends ShownKind> {
     now: AccountView,
     { id, slug }: { id: string; slug?: string | null | undefined },
     name: string,
-    { published, importable, slug: requested }: ShownChange,
+    { published, importable, slug: requested }: SharingSettingsChange,
     needsSlug = false,
   ): JsonObject {
     this.checkSlug(now, id, requested);
@@ -137,7 +146,7 @@ export class ShownThings<K extends ShownKind> {
       ...(published === undefined ? {} : { published }),
       ...(opens === undefined ? {} : { importable: opens }),
       ...(isMissing
-        ? { slug: freeSlugFor(name, this.kind, slugsBeside(now, this.kind, id)) }
+        ? { slug: generateUniqueSlug(name, this.kind, getOtherItemSlugs(now, this.kind, id)) }
         : requested === undefined
           ? {}
           : { slug: requested }),
@@ -148,11 +157,11 @@ export class ShownThings<K extends ShownKind> {
   checkSlug(now: AccountView, id: string, requested: string | null | undefined): void {
     if (requested == null) return;
     if (!isSlug(requested) || requested.length > SLUG_CHARS_MAX) throw this.errors.badSlug(requested);
-    if (slugsBeside(now, this.kind, id).has(requested)) throw this.errors.slugTaken(requested);
+    if (getOtherItemSlugs(now, this.kind, id).has(requested)) throw this.errors.slugTaken(requested);
   }
 
   /** Builds the entry that replaces the list of users with whom an item is shared. Empty if the list is unchanged. */
-  sharing(record: ShareableWithId, people: readonly Person[]): Draft[] {
+  sharing(record: ShareableWithId, people: readonly ShareRecipient[]): DraftEntry[] {
     if (people.length > SHARED_WITH_MAX) throw historyErrors('too-many-shares', { max: SHARED_WITH_MAX });
     const added = people.filter(({ account }) => !Object.hasOwn(record.sharedWith, account));
     const removed = Object.keys(record.sharedWith).filter((known) => !people.some(({ account }) => account === known));
@@ -168,13 +177,13 @@ export class ShownThings<K extends ShownKind> {
   async show(
     account: string,
     id: string,
-    { people, ...change }: ShownChange & { people?: readonly Person[] | undefined },
-  ): Promise<Records[K]> {
+    { people, ...change }: SharingSettingsChange & { people?: readonly ShareRecipient[] | undefined },
+  ): Promise<RecordsByKind[K]> {
     const { view } = await this.deps.log.append(account, (now) => {
       const record = now.get(this.kind, id) as (ShareableWithId & { title?: string; name?: string }) | undefined;
       if (record === undefined) throw this.errors.notFound(id);
       // Galaxy reports a conflict here, but a bad request when a taken slug comes with a new or edited item.
-      if (change.slug && slugsBeside(now, this.kind, id).has(change.slug)) {
+      if (change.slug && getOtherItemSlugs(now, this.kind, id).has(change.slug)) {
         throw historyErrors('slug-conflict', { slug: change.slug, kind: this.kind });
       }
       const fields = this.fields(now, record, record.title ?? record.name ?? '', change, Boolean(people?.length));
@@ -183,6 +192,6 @@ export class ShownThings<K extends ShownKind> {
         ...(people ? this.sharing(record, people) : []),
       ];
     });
-    return view.get(this.kind, id) as Records[K];
+    return view.get(this.kind, id) as RecordsByKind[K];
   }
 }

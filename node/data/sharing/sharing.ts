@@ -4,22 +4,22 @@
  * grant them to those users through a sharing role, or to leave them restricted.
  */
 
-import type { Draft } from '../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
 import type { RestrictionChange } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { writerOf } from '../bulk/changes.js';
-import type { Step } from '../bulk/plan.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { getChangeWriter } from '../bulk/changes.js';
+import type { BulkStep } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
-import { itemsIn } from '../histories/item-walk.js';
+import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { LibraryView } from '../libraries/library-view.js';
 import { LibraryWriter } from '../libraries/library-writer.js';
-import { type Community, hasAccess, mayManage, type Reader } from './access.js';
-import { CopyRestrictions, type CopyRestrictionsDeps, ownCopySteps } from './copy-restrictions.js';
-import { restrictionDraft, restrictionOf } from './restrictions.js';
-import type { Person, ShownThings } from './shareables.js';
+import { type AccessRequester, hasAllRequiredRoles, mayManagePermissions, type NodeAccessPolicy } from './access.js';
+import { CopyRestrictions, type CopyRestrictionsDeps, generateCopyRestrictions } from './copy-restrictions.js';
+import { buildRestrictionDraft, getRequiredRoles } from './restrictions.js';
+import type { ShareableItems, ShareRecipient } from './shareables.js';
 
 export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
 
@@ -46,8 +46,8 @@ export class Sharing {
   constructor(
     private readonly deps: CopyRestrictionsDeps & {
       clock: Clock;
-      community: Community;
-      shown: Pick<ShownThings<'history'>, 'sharing'>;
+      community: NodeAccessPolicy;
+      shown: Pick<ShareableItems<'history'>, 'sharing'>;
     },
   ) {
     this.copies = new CopyRestrictions(deps);
@@ -57,22 +57,22 @@ export class Sharing {
   async shareWith(
     account: string,
     id: string,
-    people: readonly Person[],
+    people: readonly ShareRecipient[],
     option: ShareOption | undefined,
   ): Promise<ShareReport> {
     let report: ShareReport = { isShared: false, closed: [], accessible: 0, problems: [] };
     const { community, shown } = this.deps;
     const opened = this.opened.bind(this);
-    function* steps(now: AccountView): Iterable<Step | undefined> {
+    function* steps(now: AccountView): Iterable<BulkStep | undefined> {
       const record = requireHistory(now, id);
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
       const datasets: DatasetRecord[] = [];
       const restricted: DatasetRecord[] = [];
-      for (const one of itemsIn(now, id, 'dataset')) {
+      for (const one of iterateHistoryRecords(now, id, 'dataset')) {
         yield;
         if (one.purged) continue;
         datasets.push(one);
-        if (added.some((person) => !hasAccess(person.account, now, one, community))) restricted.push(one);
+        if (added.some((person) => !hasAllRequiredRoles(person.account, now, one, community))) restricted.push(one);
       }
       const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
       const isShared = problems.length === 0 && (restricted.length === 0 || option !== undefined);
@@ -87,18 +87,18 @@ export class Sharing {
       yield* opened(now, restricted, readers, option);
       yield* shown.sharing(requireHistory(now, id), people);
     }
-    await writerOf(this.deps).write(account, { name: 'sharing a history', steps });
+    await getChangeWriter(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
   /** Removes the restrictions from a history's datasets, before the history is made public. */
   async openDatasets(account: string, id: string): Promise<void> {
-    await writerOf(this.deps).write(account, {
+    await getChangeWriter(this.deps).write(account, {
       name: 'making the datasets of a history public',
       *steps(now) {
         requireHistory(now, id);
-        for (const one of itemsIn(now, id, 'dataset')) {
-          yield !one.purged && restrictionOf(now, one).length > 0 ? withAccess([one], [])[0] : undefined;
+        for (const one of iterateHistoryRecords(now, id, 'dataset')) {
+          yield !one.purged && getRequiredRoles(now, one).length > 0 ? withAccess([one], [])[0] : undefined;
         }
       },
     });
@@ -111,7 +111,7 @@ export class Sharing {
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
     let changes: RestrictionChange[] = [];
-    function* steps(now: AccountView): Iterable<Step | undefined> {
+    function* steps(now: AccountView): Iterable<BulkStep | undefined> {
       const histories = id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
       // Restrict the histories first: this revokes the most access, and datasets created in the meantime are private
       // too.
@@ -130,15 +130,15 @@ export class Sharing {
       }
       const datasets: DatasetRecord[] = [];
       for (const history of histories) {
-        for (const one of itemsIn(now, history.id, 'dataset')) {
+        for (const one of iterateHistoryRecords(now, history.id, 'dataset')) {
           if (!one.purged && datasets.push(one) > DATASETS_MAX)
             throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
           yield one.purged ? undefined : withAccess([one], [account])[0];
         }
       }
-      changes = yield* ownCopySteps(now, datasets, [account]);
+      changes = yield* generateCopyRestrictions(now, datasets, [account]);
     }
-    const write = () => writerOf(this.deps).write(account, { name: 'making histories private', steps });
+    const write = () => getChangeWriter(this.deps).write(account, { name: 'making histories private', steps });
     await write();
     // Repeat, because a dataset may have been created while the first change was being planned.
     await write();
@@ -150,8 +150,8 @@ export class Sharing {
    * Returns a dataset's permissions. This needs the manage permission; read access is not enough.
    * @throws `datasets/not-manageable`
    */
-  permissions(reader: Reader, owner: AccountView, record: DatasetRecord): Permissions {
-    if (!mayManage(reader, owner, record, this.deps.community)) throw datasetErrors('not-manageable');
+  permissions(reader: AccessRequester, owner: AccountView, record: DatasetRecord): Permissions {
+    if (!mayManagePermissions(reader, owner, record, this.deps.community)) throw datasetErrors('not-manageable');
     return permissionsOf(owner, record);
   }
 
@@ -162,7 +162,7 @@ export class Sharing {
    * owner's home is another node
    */
   async setPermissions(
-    reader: Reader,
+    reader: AccessRequester,
     owner: AccountView,
     id: string,
     { isPublic = false, ...change }: Partial<Permissions> & { modify?: string[]; isPublic?: boolean },
@@ -173,16 +173,16 @@ export class Sharing {
     const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
     const isForeign = owner instanceof LibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
-    const view = await writerOf(target).write(owner.account, {
+    const view = await getChangeWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
       *steps(now) {
         const record = now.get('dataset', id);
         if (record === undefined) throw datasetErrors('not-found', { id });
-        if (!mayManage(manager, now, record, community)) throw datasetErrors('not-manageable');
+        if (!mayManagePermissions(manager, now, record, community)) throw datasetErrors('not-manageable');
         const { access = [] } = change;
         // The right to manage one dataset does not extend to its copies.
         const managesCopies = manager.admin || reader.view?.account === now.account;
-        if (access.length > 0 && managesCopies) changes = yield* ownCopySteps(now, [record], access);
+        if (access.length > 0 && managesCopies) changes = yield* generateCopyRestrictions(now, [record], access);
         const grants = isPublic || access.length > 0;
         yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };
       },
@@ -196,12 +196,12 @@ export class Sharing {
     restricted: readonly DatasetRecord[],
     accounts: readonly string[],
     option: ShareOption | undefined,
-  ): Draft[] {
+  ): DraftEntry[] {
     if (restricted.length === 0 || option === undefined || option === 'no_changes') return [];
     if (option === 'make_public') return withAccess(restricted, []);
     const users = [...new Set([now.account, ...accounts])].sort();
     // Derive the role id from its users, so that the same set of users reuses one role.
-    const id = derivedId(now.account, 'role', ...users);
+    const id = deriveEntityId(now.account, 'role', ...users);
     const payload = { id, createdAt: this.deps.clock.now(), name: 'Sharing role', users };
     return [...(now.get('role', id) ? [] : [{ type: 'role.created', payload }]), ...withAccess(restricted, [id])];
   }
@@ -212,7 +212,7 @@ function permissionsOf(
   record: Pick<DatasetRecord, 'access' | 'manage' | 'copiedFrom'>,
 ): Permissions {
   return {
-    access: [...restrictionOf(view, record)],
+    access: [...getRequiredRoles(view, record)],
     manage: record.manage?.length ? [...record.manage] : [view.account],
   };
 }
@@ -223,8 +223,10 @@ function requireHistory(view: AccountView, id: string): HistoryRecord {
   return record;
 }
 
-function withAccess(datasets: readonly DatasetRecord[], access: string[]): Draft[] {
-  return datasets.filter((one) => one.access?.join() !== access.join()).map(({ id }) => restrictionDraft(id, access));
+function withAccess(datasets: readonly DatasetRecord[], access: string[]): DraftEntry[] {
+  return datasets
+    .filter((one) => one.access?.join() !== access.join())
+    .map(({ id }) => buildRestrictionDraft(id, access));
 }
 
 function asNull(accounts: readonly string[]): { [account: string]: null } {

@@ -2,8 +2,8 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { defineErrors, printable, reasonText } from '../../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { defineErrors, getErrorMessage, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 
 export type Tour = components['schemas']['TourDetails'];
 type Step = Tour['steps'][number];
@@ -62,8 +62,8 @@ export function readTour(source: string, file: string): Tour {
   } catch (error) {
     throw tourErrors('malformed', { file, reason: firstLine(error) });
   }
-  const { data, problem } = check(tourFile, document ?? {});
-  if (problem) throw tourErrors('malformed', { file, reason: sentenceOf(problem) });
+  const { data, problem } = validateWithSchema(tourFile, document ?? {});
+  if (problem) throw tourErrors('malformed', { file, reason: formatSchemaProblem(problem) });
   return {
     name: data.name,
     description: data.description ?? '',
@@ -90,6 +90,6 @@ function stepOf(given: z.output<typeof step>, title: string | null): Step {
 }
 
 function firstLine(error: unknown): string {
-  const message = reasonText(error);
-  return printable(message.split('\n')[0] ?? '').replace(/[.:]+$/, '');
+  const message = getErrorMessage(error);
+  return sanitiseForDisplay(message.split('\n')[0] ?? '').replace(/[.:]+$/, '');
 }

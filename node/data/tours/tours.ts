@@ -6,14 +6,14 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { OWN_TOURS } from './own-tours.js';
+import { BUILT_IN_TOURS } from './built-in-tours.js';
 import { readTour, type Tour, tourErrors } from './tour.js';
 
 const FILES_MAX = 1000;
 const BYTES_MAX = 2 ** 20;
 const FILE = /^(?<id>[^.].*)\.ya?ml$/;
 /** The built-in tours by id. A `Map`, because ids come from requests and an object would also match `constructor`. */
-const BUILT_IN: ReadonlyMap<string, Tour> = new Map(Object.entries(OWN_TOURS));
+const BUILT_IN: ReadonlyMap<string, Tour> = new Map(Object.entries(BUILT_IN_TOURS));
 
 export class Tours {
   private known = new Map<string, Tour>(BUILT_IN);

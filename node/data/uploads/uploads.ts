@@ -2,7 +2,7 @@
  * This folder receives uploaded files. This file is the upload service. Resumable uploads use TUS 1.0 (tus.io) through
  * @tus/server; multipart form files are streamed to the same folder. A file can be claimed only when complete, only by
  * its owner, and only once: it is first moved into `claimed/`, so two requests cannot both get it. Uploads move with
- * their account to a new home node (`MovingUploads`).
+ * their account to a new home node (`UploadHandover`).
  * Sniffing, conversion and hashing are done later, by a job (`JobService.submitFetch`).
  */
 
@@ -16,19 +16,19 @@ import { FileStore } from '@tus/file-store';
 import { EVENTS, Server } from '@tus/server';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { uploadErrors } from '../datasets/errors.js';
-import { DeclaredUploads } from './declared-uploads.js';
-import { type Carrying, MovingUploads } from './moving-uploads.js';
 import { handleTusRequest, type TusError, toTusError, uploadNotFound } from './tus-adapter.js';
+import { UploadHandover, type UploadHandoverServices } from './upload-handover.js';
+import { UploadReservations } from './upload-reservations.js';
 
 export interface UploadsDeps {
   clock: Clock;
   /**
-   * Clock for deciding which uploads have expired; see `CautiousClock`. It may lag, so timestamps come from `clock`.
+   * Clock for deciding which uploads have expired; see `JumpResistantClock`. It may lag, so timestamps come from `clock`.
    */
   expiryClock?: Pick<Clock, 'now'>;
   random: Random;
@@ -36,7 +36,7 @@ export interface UploadsDeps {
   /** Returns the free bytes on the folder's disk. Tests override this to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
   /** Dependencies for moving uploads to a new home node. If absent, uploads do not move. */
-  carrying?: Carrying;
+  carrying?: UploadHandoverServices;
 }
 
 export interface UploadsOptions {
@@ -87,19 +87,19 @@ interface RequestContext {
   ended: Promise<void>;
 }
 
-export class Uploads implements Part {
+export class Uploads implements LifecycleService {
   private readonly tus: Server;
   private readonly store: FileStore;
   private readonly incoming: string;
   private readonly claimed: string;
-  private readonly reservations: DeclaredUploads;
+  private readonly reservations: UploadReservations;
   /** Context of each request, for the TUS hooks, which receive only the request. */
   private readonly contexts = new WeakMap<IncomingMessage, RequestContext>();
   private readonly current = new Set<RequestContext>();
-  private readonly handover: MovingUploads;
+  private readonly handover: UploadHandover;
   /** Uploads claimed by requests that have not finished yet, by upload id. */
   private readonly claims = new Map<string, { account: string; ended: Promise<void> }>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private cancelSweep: Cancel | undefined;
   private closedReason: string | undefined;
   /** Paths of the multipart form files being received. */
@@ -111,8 +111,8 @@ export class Uploads implements Part {
   ) {
     this.incoming = join(options.folder, 'incoming');
     this.claimed = join(options.folder, 'claimed');
-    this.background = new Background(deps);
-    this.reservations = new DeclaredUploads(deps, {
+    this.background = new BackgroundTasks(deps);
+    this.reservations = new UploadReservations(deps, {
       perAccountMax: PER_ACCOUNT_MAX,
       get bytesPerAccountMax() {
         return LARGEST_PER_ACCOUNT * options.sizeMaxBytes;
@@ -120,7 +120,7 @@ export class Uploads implements Part {
       uploadsMax: UPLOADS_MAX,
     });
     this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: KEEP_DAYS * DAY_MS });
-    this.handover = new MovingUploads(
+    this.handover = new UploadHandover(
       {
         carrying: deps.carrying,
         store: this.store,
@@ -170,8 +170,8 @@ export class Uploads implements Part {
   }
 
   async start(): Promise<void> {
-    await makeFolders(this.incoming);
-    await makeFolders(this.claimed);
+    await createFoldersDurably(this.incoming);
+    await createFoldersDurably(this.claimed);
     await this.removePartialFiles();
     await this.restore();
     this.cancelSweep = this.deps.clock.every(SWEEP_INTERVAL_MS, () => this.sweepInBackground());

@@ -3,15 +3,15 @@
  * converted to JSON and passed to Galaxy's client and the plugin otherwise unchanged.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { elements, isElement, parseXml, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
+import { childElements, isElement, parseXml, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 
-export interface DataTest {
+export interface PluginDataSourceTest {
   attr: string;
   type: string;
   result: string;
 }
 
-export interface Plugin {
+export interface VisualizationPlugin {
   /** The plugin's identifier, as used in its package and in URLs. */
   name: string;
   /** The plugin's display name. */
@@ -21,7 +21,7 @@ export interface Plugin {
   hidden: boolean;
   help: string | null;
   tags: string[];
-  dataSources: { modelClass: string; tests: DataTest[] }[];
+  dataSources: { modelClass: string; tests: PluginDataSourceTest[] }[];
   params: Record<string, { type: string; required: boolean; default?: string | null }>;
   /** Paths of the plugin's script and stylesheet, relative to its folder. */
   entry: { src?: string; css?: string };
@@ -36,16 +36,16 @@ export interface Plugin {
  * show.
  * @throws `toolbox/wrapper` if the XML is invalid
  */
-export function readPlugin(
+export function parsePluginXml(
   name: string,
   source: string,
   file: string,
   unsupported: readonly string[] = [],
-): Plugin | undefined {
+): VisualizationPlugin | undefined {
   // Strip the DOCTYPE that some plugins declare; it is not used.
   const root = parseXml(source.replace(/<!DOCTYPE[^[>]*>/, ''), file);
   if (root.attributes.disabled !== undefined) return undefined;
-  const part = (wanted: string) => elements(root, wanted)[0];
+  const part = (wanted: string) => childElements(root, wanted)[0];
   const list = (wanted: string) => {
     const found = part(wanted);
     return found === undefined ? null : listOf(found);
@@ -59,17 +59,17 @@ export function readPlugin(
     embeddable: isTrue(root.attributes.embeddable),
     hidden: isTrue(root.attributes.hidden),
     help: textOf(part('help')) || null,
-    tags: elements(part('tags'), 'tag').map(textOf),
-    dataSources: elements(part('data_sources'), 'data_source').map((one) => ({
-      modelClass: textOf(elements(one, 'model_class')[0]),
-      tests: elements(one, 'test').flatMap((test) => {
+    tags: childElements(part('tags'), 'tag').map(textOf),
+    dataSources: childElements(part('data_sources'), 'data_source').map((one) => ({
+      modelClass: textOf(childElements(one, 'model_class')[0]),
+      tests: childElements(one, 'test').flatMap((test) => {
         const result = textOf(test);
         return result === '' || unsupported.includes(result)
           ? []
           : [{ attr: test.attributes.test_attr ?? '', type: test.attributes.type ?? 'eq', result }];
       }),
     })),
-    params: Object.fromEntries(elements(part('params'), 'param').map((param) => [textOf(param), paramOf(param)])),
+    params: Object.fromEntries(childElements(part('params'), 'param').map((param) => [textOf(param), paramOf(param)])),
     entry: { ...(src === undefined ? {} : { src }), ...(css === undefined ? {} : { css }) },
     specs: specs === undefined ? null : objectOf(specs),
     settings: list('settings'),
@@ -79,7 +79,7 @@ export function readPlugin(
 }
 
 /** Whether the plugin can show a history dataset of this datatype. */
-export function shows(plugin: Plugin, extension: string): boolean {
+export function canPluginShowDatatype(plugin: VisualizationPlugin, extension: string): boolean {
   return plugin.dataSources.some(
     ({ modelClass, tests }) =>
       modelClass === 'HistoryDatasetAssociation' &&
@@ -92,7 +92,7 @@ function meets(type: string, result: string, extension: string): boolean {
   return type === 'not_eq' && extension !== result;
 }
 
-function paramOf({ attributes }: XmlElement): Plugin['params'][string] {
+function paramOf({ attributes }: XmlElement): VisualizationPlugin['params'][string] {
   const type = attributes.type ?? 'str';
   return attributes.required === 'true'
     ? { type, required: true }
@@ -101,8 +101,8 @@ function paramOf({ attributes }: XmlElement): Plugin['params'][string] {
 
 /** Converts an element's children to a JSON array. A child whose own children share its name becomes a nested array. */
 function listOf(element: XmlElement): JsonValue[] {
-  return elements(element).flatMap((child): JsonValue[] => {
-    if (elements(child).length > 0) return [jsonOf(child)];
+  return childElements(element).flatMap((child): JsonValue[] => {
+    if (childElements(child).length > 0) return [jsonOf(child)];
     const text = textOf(child);
     return text === '' ? [] : [text];
   });
@@ -111,8 +111,8 @@ function listOf(element: XmlElement): JsonValue[] {
 /** Converts an element's attributes and children to a JSON object. For duplicate names, the last one wins. */
 function objectOf(element: XmlElement): JsonObject {
   const result: JsonObject = { ...element.attributes };
-  for (const child of elements(element)) {
-    if (elements(child).length > 0) result[child.name] = jsonOf(child);
+  for (const child of childElements(element)) {
+    if (childElements(child).length > 0) result[child.name] = jsonOf(child);
     else if (Object.keys(child.attributes).length > 0) result[child.name] = { ...child.attributes };
     else result[child.name] = rawText(child) || null;
   }
@@ -120,7 +120,7 @@ function objectOf(element: XmlElement): JsonObject {
 }
 
 function jsonOf(element: XmlElement): JsonValue {
-  return elements(element)[0]?.name === element.name ? listOf(element) : objectOf(element);
+  return childElements(element)[0]?.name === element.name ? listOf(element) : objectOf(element);
 }
 
 function textOf(element: XmlElement | undefined): string {

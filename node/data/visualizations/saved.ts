@@ -3,7 +3,7 @@
  * are stored in the owner's account log, so they move with the account.
  */
 import type { EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type {
   AccountView,
   VisualizationRecord,
@@ -11,9 +11,9 @@ import type {
 } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { ShownThings, type ShownThingsDeps } from '../sharing/shareables.js';
+import { ShareableItems, type ShareableItemsDeps } from '../sharing/shareables.js';
 
-export const savedErrors = defineErrors('saved-visualizations', {
+export const savedVisualizationErrors = defineErrors('saved-visualizations', {
   'not-found': {
     kind: 'not-found',
     say: 'There is no visualization with id {id} on this node.',
@@ -56,7 +56,7 @@ export const savedErrors = defineErrors('saved-visualizations', {
   },
 });
 
-export interface SavedVisualizationsDeps extends ShownThingsDeps {
+export interface SavedVisualizationsDeps extends ShareableItemsDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
 }
@@ -67,7 +67,7 @@ export interface SavedVisualization {
   revisions: readonly VisualizationRevisionRecord[];
 }
 
-export type SavedChange = Omit<EntryPayload<'visualization.updated'>, 'id'>;
+export type SavedVisualizationChange = Omit<EntryPayload<'visualization.updated'>, 'id'>;
 
 /** Maximum size of a visualisation's configuration, leaving space for the rest of the log entry. */
 const CONFIG_BYTES_MAX = 60 * 1024;
@@ -75,14 +75,14 @@ const SAVED_MAX = 10_000;
 
 export class SavedVisualizations {
   /** Sharing and access checks for saved visualisations. */
-  readonly shown: ShownThings<'visualization'>;
+  readonly shown: ShareableItems<'visualization'>;
 
   constructor(private readonly deps: SavedVisualizationsDeps) {
-    const badSlug = (slug: string) => savedErrors('bad-slug', { slug });
-    this.shown = new ShownThings(deps, 'visualization', {
-      notFound: (id) => savedErrors('not-found', { id }),
-      notAccessible: () => savedErrors('not-accessible'),
-      notOwner: () => savedErrors('not-owner'),
+    const badSlug = (slug: string) => savedVisualizationErrors('bad-slug', { slug });
+    this.shown = new ShareableItems(deps, 'visualization', {
+      notFound: (id) => savedVisualizationErrors('not-found', { id }),
+      notAccessible: () => savedVisualizationErrors('not-accessible'),
+      notOwner: () => savedVisualizationErrors('not-owner'),
       badSlug,
       slugTaken: badSlug,
     });
@@ -104,7 +104,7 @@ export class SavedVisualizations {
   get(view: AccountView, id: string): SavedVisualization {
     const record = view.get('visualization', id);
     const revisions = record && revisionsOf(view).get(id);
-    if (record === undefined || revisions === undefined) throw savedErrors('not-found', { id });
+    if (record === undefined || revisions === undefined) throw savedVisualizationErrors('not-found', { id });
     return { record, revisions };
   }
 
@@ -114,15 +114,15 @@ export class SavedVisualizations {
    */
   async create(
     account: string,
-    given: SavedChange & { type: string; title: string },
+    given: SavedVisualizationChange & { type: string; title: string },
     config: JsonObject,
   ): Promise<SavedVisualization> {
     const id = this.deps.ids.next();
     const title = given.title.trim();
-    if (title === '') throw savedErrors('no-title');
+    if (title === '') throw savedVisualizationErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
       const known = [...now.list('visualization')];
-      if (known.length >= SAVED_MAX) throw savedErrors('too-many', { max: SAVED_MAX });
+      if (known.length >= SAVED_MAX) throw savedVisualizationErrors('too-many', { max: SAVED_MAX });
       this.shown.checkSlug(now, id, given.slug);
       const payload = { ...given, id, title, createdAt: this.deps.clock.now() } as JsonObject;
       return [{ type: 'visualization.created', payload }, this.revision(id, title, given.genomeBuild, config)];
@@ -137,10 +137,10 @@ export class SavedVisualizations {
   async update(
     account: string,
     id: string,
-    change: SavedChange,
+    change: SavedVisualizationChange,
     config?: JsonObject,
   ): Promise<{ saved: SavedVisualization; revised: boolean }> {
-    if (change.title !== undefined && change.title.trim() === '') throw savedErrors('no-title');
+    if (change.title !== undefined && change.title.trim() === '') throw savedVisualizationErrors('no-title');
     let revised = false;
     const { view } = await this.deps.log.append(account, (now) => {
       const { record, revisions } = this.get(now, id);
@@ -153,7 +153,7 @@ export class SavedVisualizations {
         title !== latest.title ||
         (build ?? null) !== (latest.genomeBuild ?? null) ||
         JSON.stringify(shown) !== JSON.stringify(latest.config);
-      const drafts: Draft[] = revised ? [this.revision(id, title, build, shown)] : [];
+      const drafts: DraftEntry[] = revised ? [this.revision(id, title, build, shown)] : [];
       if (Object.keys(change).length > 0) {
         drafts.unshift({ type: 'visualization.updated', payload: { ...change, id } as JsonObject });
       }
@@ -167,9 +167,9 @@ export class SavedVisualizations {
     title: string,
     genomeBuild: string | null | undefined,
     config: JsonObject,
-  ): Draft {
+  ): DraftEntry {
     const bytes = Buffer.byteLength(JSON.stringify(config));
-    if (bytes > CONFIG_BYTES_MAX) throw savedErrors('too-large', { bytes, max: CONFIG_BYTES_MAX });
+    if (bytes > CONFIG_BYTES_MAX) throw savedVisualizationErrors('too-large', { bytes, max: CONFIG_BYTES_MAX });
     const payload = {
       id: this.deps.ids.next(),
       visualization,

@@ -7,9 +7,9 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import {
   type FetchVisualizationsOptions,
   fetchVisualizations,
@@ -19,7 +19,7 @@ import {
   type VisualizationPin,
   visualizationsFolder,
 } from '../../remote/assets/visualization-assets.js';
-import { type Plugin, readPlugin, shows } from './plugin-xml.js';
+import { canPluginShowDatatype, parsePluginXml, type VisualizationPlugin } from './plugin-xml.js';
 
 export interface VisualizationsDeps {
   clock: Clock;
@@ -36,7 +36,7 @@ export interface VisualizationsOptions {
 }
 
 interface InstalledPlugin {
-  plugin: Plugin;
+  plugin: VisualizationPlugin;
   /** Path of the plugin's `static/` folder. */
   files: string;
   logo: string | null;
@@ -54,16 +54,16 @@ const UNSUPPORTED_DATATYPES: Readonly<Record<string, readonly string[]>> = {
 };
 const LOGOS = ['logo.png', 'logo.svg'];
 
-export class Visualizations implements Part {
+export class Visualizations implements LifecycleService {
   private offered: ReadonlyMap<string, InstalledPlugin> = new Map();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private readonly pins: readonly VisualizationPin[];
 
   constructor(
     private readonly deps: VisualizationsDeps,
     private readonly options: VisualizationsOptions,
   ) {
-    this.background = new Background({ log: deps.log });
+    this.background = new BackgroundTasks({ log: deps.log });
     this.pins = options.pins ?? VISUALIZATION_ASSETS;
   }
 
@@ -80,16 +80,16 @@ export class Visualizations implements Part {
   }
 
   /** Lists the plugins that are not hidden, sorted by title. */
-  list(): Plugin[] {
+  list(): VisualizationPlugin[] {
     return [...this.offered.values()].map(({ plugin }) => plugin).filter(({ hidden }) => !hidden);
   }
 
   /** Lists the plugins that can show this datatype. */
-  for(extension: string): Plugin[] {
-    return this.list().filter((plugin) => shows(plugin, extension));
+  for(extension: string): VisualizationPlugin[] {
+    return this.list().filter((plugin) => canPluginShowDatatype(plugin, extension));
   }
 
-  get(name: string): Plugin | undefined {
+  get(name: string): VisualizationPlugin | undefined {
     return this.offered.get(name)?.plugin;
   }
 
@@ -112,7 +112,7 @@ export class Visualizations implements Part {
         return;
       } catch (error) {
         signal.throwIfAborted();
-        const retryMs = pauseAfter(failures, RETRY);
+        const retryMs = getExponentialDelayMs(failures, RETRY);
         this.deps.log.warn(
           { reason: describeError(error), retryMs },
           'failed to download visualisation plugins; will retry',
@@ -154,7 +154,7 @@ export class Visualizations implements Part {
       const files = join(folderOfVisualization(folder, pin), 'static');
       const file = join(files, `${pin.id}.xml`);
       try {
-        const plugin = readPlugin(pin.id, await readFile(file, 'utf8'), file, UNSUPPORTED_DATATYPES[pin.id]);
+        const plugin = parsePluginXml(pin.id, await readFile(file, 'utf8'), file, UNSUPPORTED_DATATYPES[pin.id]);
         return plugin && { plugin, files, logo: await logoIn(files) };
       } catch (error) {
         this.deps.log.warn({ file, reason: describeError(error) }, 'failed to load a visualisation plugin');
@@ -168,7 +168,7 @@ export class Visualizations implements Part {
  * Returns the default plugin folders: the package's, filled by `npm ci` and shared by all local nodes, then one in the
  * data folder.
  */
-export function ownVisualizationFolders(dataFolder: string): string[] {
+export function getVisualizationFolders(dataFolder: string): string[] {
   return [visualizationsFolder(), join(dataFolder, 'visualizations')];
 }
 

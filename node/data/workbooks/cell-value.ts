@@ -1,7 +1,7 @@
 /** Parses a spreadsheet cell as the type of its sample sheet column. No I/O. */
 import type { SheetCell, SheetColumn } from '../collections/sample-sheet-columns.js';
-import { unfit } from './table.js';
-import type { Cell } from './xlsx-reader.js';
+import { createInvalidWorkbookError } from './table.js';
+import type { SpreadsheetCell } from './xlsx-reader.js';
 
 const DECIMAL = /^[+-]?(?:\d+(?:[.,]\d*)?|[.,]\d+)(?:e[+-]?\d+)?$/i;
 /** Matches numbers such as `1,234` or `1.000`, whose separator may mark either decimals or thousands. */
@@ -22,7 +22,11 @@ export function hasDecimalComma(text: string): boolean {
  * client's table before the collection is validated.
  * @throws `workbooks/unfit` for an ambiguous number
  */
-export function cellValue(value: Cell, { name, type, optional }: SheetColumn, context: CellContext): SheetCell {
+export function parseCellValue(
+  value: SpreadsheetCell,
+  { name, type, optional }: SheetColumn,
+  context: CellContext,
+): SheetCell {
   if (value === null) return null;
   const text = String(value).trim();
   if (type === 'string') return text;
@@ -35,7 +39,7 @@ export function cellValue(value: Cell, { name, type, optional }: SheetColumn, co
   const written = text.replace('\u2212', '-');
   if (typeof value !== 'string' || !DECIMAL.test(written)) return value;
   if (AMBIGUOUS.test(written) && (type === 'int' || written.includes(',') !== context.hasDecimalCommas)) {
-    throw unfit(
+    throw createInvalidWorkbookError(
       `"${text}" in line ${context.line}, column "${name}", is ambiguous: the separator could mark decimals or thousands. ` +
         'Write numbers without thousands separators, and decimals with a point',
     );

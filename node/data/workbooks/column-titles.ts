@@ -5,12 +5,12 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 
 export type ParsedColumn = components['schemas']['ParsedColumn'];
-export type Target = ParsedColumn['type'];
+export type WorkbookColumnType = ParsedColumn['type'];
 
 /**
  * Title keywords and their column types. An exact match is tried first, then a prefix or suffix; the first match wins.
  */
-const TITLES: readonly (readonly [word: string, target: Target])[] = [
+const TITLES: readonly (readonly [word: string, target: WorkbookColumnType])[] = [
   ['name', 'name'],
   ['listname', 'collection_name'],
   ['collectionname', 'collection_name'],
@@ -37,12 +37,12 @@ const TITLES: readonly (readonly [word: string, target: Target])[] = [
   ),
 ];
 
-export interface TitledColumn extends ParsedColumn {
+export interface RecognizedColumn extends ParsedColumn {
   /** Zero-based position of the column in the sheet. */
   index: number;
 }
 
-export function targetOf(title: string): Target | undefined {
+export function inferColumnTypeFromTitle(title: string): WorkbookColumnType | undefined {
   const plain = title.toLowerCase().replace(/[\s()\-_]|optional/g, '');
   const found =
     TITLES.find(([word]) => plain === word) ?? TITLES.find(([word]) => plain.startsWith(word) || plain.endsWith(word));
@@ -50,34 +50,35 @@ export function targetOf(title: string): Target | undefined {
 }
 
 /** Returns the columns whose titles Galaxy recognises, starting at index `from`. Other columns are the user's notes. */
-export function titledColumns(titles: readonly string[], from = 0): TitledColumn[] {
-  const seen = new Map<Target, number>();
+export function recognizeColumns(titles: readonly string[], from = 0): RecognizedColumn[] {
+  const seen = new Map<WorkbookColumnType, number>();
   return titles.flatMap((title, index) => {
-    const target = index < from ? undefined : targetOf(title);
+    const target = index < from ? undefined : inferColumnTypeFromTitle(title);
     if (target === undefined) return [];
     const before = seen.get(target) ?? 0;
     seen.set(target, before + 1);
-    const type = target === 'paired_identifier' && isOptional(title) ? 'paired_or_unpaired_identifier' : target;
+    const type =
+      target === 'paired_identifier' && isOptionalColumnTitle(title) ? 'paired_or_unpaired_identifier' : target;
     return [{ type, type_index: before, title, index }];
   });
 }
 
 /** Whether a column title marks it as optional. With an optional second URL, only some rows are pairs. */
-export function isOptional(title: string): boolean {
+export function isOptionalColumnTitle(title: string): boolean {
   return title.toLowerCase().includes('optional');
 }
 
 /** Returns the key of a column's value in a parsed row, such as `url` or `url_1`. */
-export function keyOf({ type, type_index: index }: Pick<ParsedColumn, 'type' | 'type_index'>): string {
+export function getColumnRowKey({ type, type_index: index }: Pick<ParsedColumn, 'type' | 'type_index'>): string {
   return index === 0 ? type : `${type}_${index}`;
 }
 
-export function parsedColumn({ type, type_index, title }: ParsedColumn): ParsedColumn {
+export function toParsedColumn({ type, type_index, title }: ParsedColumn): ParsedColumn {
   return { type, type_index, title };
 }
 
 /** Optional columns that users can add to a workbook, documented in every template. */
-export const EXTRA_COLUMNS: readonly { label: string; help: string; titles: string }[] = [
+export const OPTIONAL_WORKBOOK_COLUMNS: readonly { label: string; help: string; titles: string }[] = [
   { label: 'Name', help: 'The name of the dataset in the history.', titles: 'Name' },
   { label: 'Genome', help: 'The genome build that the data belongs to, such as hg38.', titles: 'Genome, DBKey, Build' },
   { label: 'Info', help: 'A note that is shown with the dataset.', titles: 'Info' },

@@ -4,24 +4,24 @@
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
-  isOptional,
-  keyOf,
+  getColumnRowKey,
+  isOptionalColumnTitle,
   type ParsedColumn,
-  parsedColumn,
-  type TitledColumn,
-  titledColumns,
+  type RecognizedColumn,
+  recognizeColumns,
+  toParsedColumn,
 } from './column-titles.js';
-import { type FillIdentifiers, filledIdentifiers, pairIdentifier } from './identifiers.js';
-import { parseLog, valuesByKey } from './parse-log.js';
+import { derivePairIdentifier, fillMissingIdentifiers, type IdentifierFillOptions } from './identifiers.js';
+import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
 import type { Spreadsheet } from './spreadsheet.js';
-import { cellText, dataLines, findHeader, plausibleTitles, unfit } from './table.js';
-import { addressColumn, type Template, type TemplateColumn } from './template.js';
+import { blankNonTitleCells, cellText, createInvalidWorkbookError, findHeader, readSheetDataRows } from './table.js';
+import { createUrlColumn, type TemplateColumn, type WorkbookTemplate } from './template.js';
 
 type Schemas = components['schemas'];
 type ParsedFetchWorkbook = Schemas['ParsedFetchWorkbookForDatasets'] | Schemas['ParsedFetchWorkbookForCollections'];
 type Row = Record<string, string | null>;
 
-export const FETCH_TYPES = ['datasets', 'collection', 'collections'] as const;
+export const WORKBOOK_UPLOAD_TYPES = ['datasets', 'collection', 'collections'] as const;
 export const FETCH_COLLECTION_TYPES = [
   'list',
   'list:paired',
@@ -29,12 +29,15 @@ export const FETCH_COLLECTION_TYPES = [
   'list:list:paired',
   'list:paired_or_unpaired',
 ] as const;
-export type FetchType = (typeof FETCH_TYPES)[number];
+export type WorkbookUploadType = (typeof WORKBOOK_UPLOAD_TYPES)[number];
 export type FetchCollectionType = (typeof FETCH_COLLECTION_TYPES)[number];
 
 const HASHES = ['hash_md5', 'hash_sha1', 'hash_sha256', 'hash_sha512'] as const;
 
-export function fetchTemplate(type: FetchType, collectionType: FetchCollectionType): Template {
+export function buildUploadWorkbookTemplate(
+  type: WorkbookUploadType,
+  collectionType: FetchCollectionType,
+): WorkbookTemplate {
   const what = { datasets: 'datasets', collection: 'a collection', collections: 'collections' }[type];
   return {
     title: 'Galaxy Data Import',
@@ -48,7 +51,7 @@ export function fetchTemplate(type: FetchType, collectionType: FetchCollectionTy
   };
 }
 
-function collectionColumns(type: FetchType, collectionType: FetchCollectionType): TemplateColumn[] {
+function collectionColumns(type: WorkbookUploadType, collectionType: FetchCollectionType): TemplateColumn[] {
   const uris = collectionType.endsWith(':paired')
     ? [uri('URI 1 (Forward)'), uri('URI 2 (Reverse)')]
     : collectionType.endsWith(':paired_or_unpaired')
@@ -65,65 +68,69 @@ function collectionColumns(type: FetchType, collectionType: FetchCollectionType)
   return [...uris, ...identifiers, ...(type === 'collections' ? [collection] : [])];
 }
 
-const uri = (title: string) => addressColumn(title, 50);
+const uri = (title: string) => createUrlColumn(title, 50);
 const named = (title: string): TemplateColumn => ({ title, help: 'The name of the dataset in the history.' });
 
 /**
  * Parses a completed upload workbook into columns and rows for the rule builder.
  * @throws `workbooks/unfit`
  */
-export function parsedFetchWorkbook(sheet: Spreadsheet, fill: FillIdentifiers | undefined): ParsedFetchWorkbook {
+export function parseUploadWorkbook(sheet: Spreadsheet, fill: IdentifierFillOptions | undefined): ParsedFetchWorkbook {
   const header = findHeader(sheet, (titles) => {
-    const known = titledColumns(plausibleTitles(titles));
+    const known = recognizeColumns(blankNonTitleCells(titles));
     return known.some(isUri) && !titles.some((title) => /^\w+:\/\//.test(title)) ? known.length : 0;
   });
-  const columns = titledColumns(plausibleTitles(header.titles));
+  const columns = recognizeColumns(blankNonTitleCells(header.titles));
   const uris = columns.filter(isUri);
   const [first, second] = uris;
-  if (first === undefined) throw unfit('it has no column titled URI or URL');
+  if (first === undefined) throw createInvalidWorkbookError('it has no column titled URI or URL');
   if (uris.length > 2) {
-    throw unfit(`it has more than two URL columns: ${uris.map(({ title }) => title).join(', ')}`);
+    throw createInvalidWorkbookError(`it has more than two URL columns: ${uris.map(({ title }) => title).join(', ')}`);
   }
-  const { lines, notes } = dataLines(sheet, header, { key: first.index, used: columns.map(({ index }) => index) });
-  const log: ParsedFetchWorkbook['parse_log'] = parseLog(sheet, columns, notes);
-  const rows = lines.map(({ cells }) => texts(valuesByKey(cells, columns)));
+  const { lines, notes } = readSheetDataRows(sheet, header, {
+    key: first.index,
+    used: columns.map(({ index }) => index),
+  });
+  const log: ParsedFetchWorkbook['parse_log'] = buildWorkbookParseLog(sheet, columns, notes);
+  const rows = lines.map(({ cells }) => texts(getRowValuesByColumnKey(cells, columns)));
   const lists = columns.filter(({ type }) => type === 'list_identifiers');
   const inner = lists.at(-1);
   const split = second === undefined ? { rows, columns } : splitPairs(rows, columns, [first, second], inner);
   if (second !== undefined) {
     log.push({
       message: 'Each pair was split into two rows, with a new column that marks them as forward or reverse.',
-      old_forward_column: parsedColumn(first),
-      old_reverse_column: parsedColumn(second),
+      old_forward_column: toParsedColumn(first),
+      old_reverse_column: toParsedColumn(second),
       new_paired_status_column: split.columns.length - 1,
     });
   }
-  const parsed = { rows: split.rows, columns: split.columns.map(parsedColumn), parse_log: log };
+  const parsed = { rows: split.rows, columns: split.columns.map(toParsedColumn), parse_log: log };
   const pairs = split.columns.find(({ type }) => type.startsWith('paired_'));
   if (inner === undefined && pairs === undefined) return { ...parsed, workbook_type: 'datasets' };
 
   const ranks = [...lists.map(() => 'list'), ...(pairs ? [pairs.type.replace('_identifier', '')] : [])].join(':');
   const type = FETCH_COLLECTION_TYPES.find((one) => one === ranks);
   if (type === undefined)
-    throw unfit(
+    throw createInvalidWorkbookError(
       `its columns describe a ${ranks} collection; the supported types are ${FETCH_COLLECTION_TYPES.join(', ')}`,
     );
-  const from = [...lists, ...(second ? uris : pairs ? [pairs] : [])].map(parsedColumn);
+  const from = [...lists, ...(second ? uris : pairs ? [pairs] : [])].map(toParsedColumn);
   log.push({ message: `The columns describe a ${type} collection.`, from_columns: from });
   // Do not fill in identifiers for pairs: the two rows of a pair would get different names.
   if (fill?.fill_inner_list_identifiers && inner && pairs === undefined) {
-    const key = keyOf(inner);
-    const given = rows.map((row) => ({ uri: row[keyOf(first)] ?? '', identifier: row[key] ?? null }));
-    for (const [index, identifier] of filledIdentifiers(given, fill).entries()) (rows[index] as Row)[key] = identifier;
+    const key = getColumnRowKey(inner);
+    const given = rows.map((row) => ({ uri: row[getColumnRowKey(first)] ?? '', identifier: row[key] ?? null }));
+    for (const [index, identifier] of fillMissingIdentifiers(given, fill).entries())
+      (rows[index] as Row)[key] = identifier;
   }
   return { ...parsed, workbook_type: 'collection', collection_type: type };
 }
 
 function splitPairs(
   rows: readonly Row[],
-  columns: readonly TitledColumn[],
-  [first, second]: readonly [TitledColumn, TitledColumn],
-  inner: TitledColumn | undefined,
+  columns: readonly RecognizedColumn[],
+  [first, second]: readonly [RecognizedColumn, RecognizedColumn],
+  inner: RecognizedColumn | undefined,
 ): { rows: Row[]; columns: ParsedColumn[] } {
   // If there is a checksum column for each file of the pair, merge the second column into the first.
   const sums = HASHES.flatMap((hash) => {
@@ -132,28 +139,31 @@ function splitPairs(
   });
   const merged = [[first, second] as const, ...sums];
   const removed = new Set(merged.map(([, two]) => two));
-  const maySingle = isOptional(second.title);
+  const maySingle = isOptionalColumnTitle(second.title);
   const marker: ParsedColumn = {
     type: maySingle ? 'paired_or_unpaired_identifier' : 'paired_identifier',
     type_index: 0,
     title: maySingle ? 'Optional Paired Identifier' : 'Paired Identifier',
   };
   const splitRows = rows.flatMap((row) => {
-    const [forward, reverse] = [row[keyOf(first)], row[keyOf(second)]];
+    const [forward, reverse] = [row[getColumnRowKey(first)], row[getColumnRowKey(second)]];
     const common: Row = { ...row };
-    for (const two of removed) delete common[keyOf(two)];
-    if (inner && !row[keyOf(inner)] && forward && reverse) common[keyOf(inner)] = pairIdentifier(forward, reverse);
-    const one = { ...common, [keyOf(marker)]: '1' };
+    for (const two of removed) delete common[getColumnRowKey(two)];
+    if (inner && !row[getColumnRowKey(inner)] && forward && reverse)
+      common[getColumnRowKey(inner)] = derivePairIdentifier(forward, reverse);
+    const one = { ...common, [getColumnRowKey(marker)]: '1' };
     if (!reverse && maySingle) return [one];
-    const ofSecond = Object.fromEntries(merged.map(([kept, two]) => [keyOf(kept), row[keyOf(two)] ?? null]));
-    return [one, { ...common, ...ofSecond, [keyOf(marker)]: '2' }];
+    const ofSecond = Object.fromEntries(
+      merged.map(([kept, two]) => [getColumnRowKey(kept), row[getColumnRowKey(two)] ?? null]),
+    );
+    return [one, { ...common, ...ofSecond, [getColumnRowKey(marker)]: '2' }];
   });
   return { rows: splitRows, columns: [...columns.filter((column) => !removed.has(column)), marker] };
 }
 
 const isUri = ({ type }: ParsedColumn) => type === 'url' || type === 'url_deferred';
 
-function texts(values: ReturnType<typeof valuesByKey>): Row {
+function texts(values: ReturnType<typeof getRowValuesByColumnKey>): Row {
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) => [key, value === null ? null : cellText(value)]),
   );

@@ -1,6 +1,6 @@
 /** Derives the element identifiers of a list from the URLs of its files. No I/O. */
 
-export interface FillIdentifiers {
+export interface IdentifierFillOptions {
   fill_inner_list_identifiers: boolean;
   /** Suffix appended to a duplicate identifier; `{#}` is replaced by a number. */
   deduplication_pattern: string;
@@ -15,32 +15,35 @@ const PAIRS = [
 ] as const;
 
 /** Returns a URL's file name without extensions: `https://example.org/reads/s1.fastq.gz?x=1` gives `s1`. */
-export function identifierOf(uri: string): string {
+export function deriveIdentifierFromUri(uri: string): string {
   const [path = ''] = uri.split(/[?#]/);
   const file = path.slice(path.lastIndexOf('/') + 1).replace(COMPRESSION_SUFFIX, '');
   return file.split('.')[0] ?? '';
 }
 
 /** Returns the common prefix of a pair's file names, without forward/reverse markers such as `_R1`. */
-export function pairIdentifier(forward: string, reverse: string): string {
+export function derivePairIdentifier(forward: string, reverse: string): string {
   const markers = PAIRS.find(([one, two]) => forward.includes(one) && reverse.includes(two));
   const [first, second] = markers
-    ? [identifierOf(forward.replace(markers[0], '')), identifierOf(reverse.replace(markers[1], ''))]
-    : [identifierOf(forward), identifierOf(reverse)];
+    ? [
+        deriveIdentifierFromUri(forward.replace(markers[0], '')),
+        deriveIdentifierFromUri(reverse.replace(markers[1], '')),
+      ]
+    : [deriveIdentifierFromUri(forward), deriveIdentifierFromUri(reverse)];
   let end = 0;
   while (end < first.length && first[end] === second[end]) end++;
   return first.slice(0, end);
 }
 
 /** Fills in missing identifiers from file names, numbering duplicates. Given identifiers are not changed. */
-export function filledIdentifiers(
+export function fillMissingIdentifiers(
   rows: readonly { uri: string; identifier: string | null }[],
-  { deduplication_pattern: pattern, deduplication_index_from: from }: FillIdentifiers,
+  { deduplication_pattern: pattern, deduplication_index_from: from }: IdentifierFillOptions,
 ): string[] {
   const taken = new Set<string>();
   const next = new Map<string, number>();
   return rows.map(({ uri, identifier }) => {
-    const name = identifier || identifierOf(uri);
+    const name = identifier || deriveIdentifierFromUri(uri);
     let free = name;
     if (!identifier && taken.has(name)) {
       // Without a number in the pattern, the loop below would never find an unused name.

@@ -3,24 +3,24 @@
  * interpreted.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { keyOf, parsedColumn, type TitledColumn } from './column-titles.js';
+import { getColumnRowKey, type RecognizedColumn, toParsedColumn } from './column-titles.js';
 import type { Spreadsheet } from './spreadsheet.js';
-import type { Cell } from './xlsx-reader.js';
+import type { SpreadsheetCell } from './xlsx-reader.js';
 
 type Schemas = components['schemas'];
-export type ParseLog = (
+export type WorkbookParseLog = (
   | Schemas['ContentTypeMessage']
   | Schemas['CsvDialectInferenceMessage']
   | Schemas['InferredColumnMapping']
 )[];
 
-export function parseLog(
+export function buildWorkbookParseLog(
   { contentType, delimiter }: Spreadsheet,
-  columns: readonly TitledColumn[],
+  columns: readonly RecognizedColumn[],
   notes: readonly string[] = [],
-): ParseLog {
+): WorkbookParseLog {
   const isText = delimiter !== undefined;
-  const log: ParseLog = [
+  const log: WorkbookParseLog = [
     {
       message: `The file was read as ${isText ? 'text' : 'an Excel workbook'} (${contentType}).`,
       content_type: contentType,
@@ -38,10 +38,10 @@ export function parseLog(
     log.push({ message: 'The field delimiter was detected from the first rows.', dialect });
   }
   for (const column of columns) {
-    log.push({ column_index: column.index, column_title: column.title, parsed_column: parsedColumn(column) });
+    log.push({ column_index: column.index, column_title: column.title, parsed_column: toParsedColumn(column) });
   }
   return log.concat(notes.map((message) => ({ message, content_type: contentType })));
 }
 
-export const valuesByKey = (row: readonly Cell[], columns: readonly TitledColumn[]) =>
-  Object.fromEntries(columns.map((column) => [keyOf(column), row[column.index] ?? null]));
+export const getRowValuesByColumnKey = (row: readonly SpreadsheetCell[], columns: readonly RecognizedColumn[]) =>
+  Object.fromEntries(columns.map((column) => [getColumnRowKey(column), row[column.index] ?? null]));

@@ -4,19 +4,19 @@
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SheetColumn } from '../collections/sample-sheet-columns.js';
-import { cellValue, hasDecimalComma } from './cell-value.js';
-import { parsedColumn, titledColumns } from './column-titles.js';
-import { parseLog, valuesByKey } from './parse-log.js';
-import { sheetLayout } from './sheet-layout.js';
+import { hasDecimalComma, parseCellValue } from './cell-value.js';
+import { recognizeColumns, toParsedColumn } from './column-titles.js';
+import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
+import { locateSheetColumns } from './sheet-layout.js';
 import type { Spreadsheet } from './spreadsheet.js';
-import { cellText, dataLines, plausibleTitles, unfit } from './table.js';
-import { addressColumn, type CellRule, type Template, type TemplateColumn } from './template.js';
-import type { Cell } from './xlsx-reader.js';
+import { blankNonTitleCells, cellText, createInvalidWorkbookError, readSheetDataRows } from './table.js';
+import { type CellValidationRule, createUrlColumn, type TemplateColumn, type WorkbookTemplate } from './template.js';
+import type { SpreadsheetCell } from './xlsx-reader.js';
 
 type ParsedWorkbook = components['schemas']['ParsedWorkbook'];
 
-export const SHEET_TYPES = ['sample_sheet', 'sample_sheet:paired', 'sample_sheet:paired_or_unpaired'] as const;
-export type SheetType = (typeof SHEET_TYPES)[number];
+export const SAMPLE_SHEET_TYPES = ['sample_sheet', 'sample_sheet:paired', 'sample_sheet:paired_or_unpaired'] as const;
+export type SampleSheetType = (typeof SAMPLE_SHEET_TYPES)[number];
 
 interface FileColumn extends TemplateColumn {
   key: string;
@@ -27,8 +27,8 @@ const ELEMENT: FileColumn = {
   title: 'Element identifier',
   help: 'The name of the element, such as a sample name. Each name must be unique.',
 };
-const uri = (title: string, key = 'url'): FileColumn => ({ key, ...addressColumn(title, 80) });
-const FILE_COLUMNS: Record<SheetType, readonly FileColumn[]> = {
+const uri = (title: string, key = 'url'): FileColumn => ({ key, ...createUrlColumn(title, 80) });
+const FILE_COLUMNS: Record<SampleSheetType, readonly FileColumn[]> = {
   sample_sheet: [uri('URI'), ELEMENT],
   'sample_sheet:paired': [uri('URI 1 (forward)'), uri('URI 2 (reverse)', 'url_1'), ELEMENT],
   'sample_sheet:paired_or_unpaired': [
@@ -44,12 +44,12 @@ const INSTRUCTIONS = [
   'To continue, save the workbook and drop it on the Galaxy page where you downloaded it.',
 ];
 
-export function sampleSheetTemplate(
+export function buildSampleSheetTemplate(
   title: string,
-  type: SheetType,
+  type: SampleSheetType,
   columns: readonly SheetColumn[],
-  rows: readonly (readonly Cell[])[],
-): Template {
+  rows: readonly (readonly SpreadsheetCell[])[],
+): WorkbookTemplate {
   return {
     title,
     columns: [...FILE_COLUMNS[type], ...columns.map(toTemplateColumn)],
@@ -63,11 +63,11 @@ export function sampleSheetTemplate(
 }
 
 /** Builds a sample sheet template with one row for each element of an existing collection. */
-export function elementsTemplate(
+export function buildCollectionSheetTemplate(
   title: string,
   identifiers: readonly string[],
   columns: readonly SheetColumn[],
-): Template {
+): WorkbookTemplate {
   const element: TemplateColumn = {
     title: 'Element Identifier',
     help: 'The name of the element in your collection. Do not change these values.',
@@ -84,23 +84,23 @@ export function elementsTemplate(
 }
 
 /** Parses a completed sample sheet. If `named` is set, rows refer to existing elements instead of URLs. */
-export function parsedSampleSheet(
+export function parseSampleSheetWorkbook(
   sheet: Spreadsheet,
-  type: SheetType,
+  type: SampleSheetType,
   columns: readonly SheetColumn[],
   named = false,
 ): ParsedWorkbook {
   const files = named ? [ELEMENT] : FILE_COLUMNS[type];
   const { lines, extra, notes } = readLines(sheet, files, columns);
-  const rows = lines.map(({ cells, values }) => ({ ...valuesByKey(cells, extra), ...values }));
-  return { rows, extra_columns: extra.map(parsedColumn), parse_log: parseLog(sheet, extra, notes) };
+  const rows = lines.map(({ cells, values }) => ({ ...getRowValuesByColumnKey(cells, extra), ...values }));
+  return { rows, extra_columns: extra.map(toParsedColumn), parse_log: buildWorkbookParseLog(sheet, extra, notes) };
 }
 
 /**
  * Parses a sample sheet whose rows describe the elements of an existing collection.
  * @throws `workbooks/unfit` if a row refers to an unknown element, or two rows refer to the same one
  */
-export function parsedElements(
+export function parseCollectionSheet(
   sheet: Spreadsheet,
   identifiers: ReadonlySet<string>,
   columns: readonly SheetColumn[],
@@ -111,29 +111,31 @@ export function parsedElements(
     const written = String(cells[key]);
     const name = identifiers.has(written) ? written : written.trim();
     const where = `line ${number} refers to "${name}"`;
-    if (!identifiers.has(name)) throw unfit(`${where}, which is not in the collection`);
-    if (named.has(name)) throw unfit(`${where}, which already has an earlier line`);
+    if (!identifiers.has(name)) throw createInvalidWorkbookError(`${where}, which is not in the collection`);
+    if (named.has(name)) throw createInvalidWorkbookError(`${where}, which already has an earlier line`);
     named.add(name);
     return { ...values, list_identifiers: name };
   });
-  return { rows, extra_columns: [], parse_log: parseLog(sheet, [], notes), identifiers: [...named] };
+  return { rows, extra_columns: [], parse_log: buildWorkbookParseLog(sheet, [], notes), identifiers: [...named] };
 }
 
 function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: readonly SheetColumn[]) {
-  const { header, places, notes } = sheetLayout(sheet, files, columns);
+  const { header, places, notes } = locateSheetColumns(sheet, files, columns);
   const [key = 0] = places;
-  const extra = titledColumns(plausibleTitles(header.titles).map((title, at) => (places.includes(at) ? '' : title)));
+  const extra = recognizeColumns(
+    blankNonTitleCells(header.titles).map((title, at) => (places.includes(at) ? '' : title)),
+  );
   const placed = columns.map((column, index) => ({ column, at: places[files.length + index] ?? -1 }));
   const numeric = placed.filter(({ column }) => ['int', 'float'].includes(column.type)).map(({ at }) => at);
   const used = [...places.filter((at) => at >= 0), ...extra.map(({ index }) => index)];
-  const table = dataLines(sheet, header, { key, used, numeric });
+  const table = readSheetDataRows(sheet, header, { key, used, numeric });
   const withCommas = new Set(
     numeric.filter((at) => table.lines.some(({ cells }) => hasDecimalComma(cellText(cells[at])))),
   );
   const lines = table.lines.map(({ number, cells }) => {
     const ofSheet = placed.map(({ column, at }) => [
       column.name,
-      cellValue(cells[at] ?? null, column, { line: number, hasDecimalCommas: withCommas.has(at) }),
+      parseCellValue(cells[at] ?? null, column, { line: number, hasDecimalCommas: withCommas.has(at) }),
     ]);
     const ofFiles = files.map((file, index) => {
       const cell = cells[places[index] ?? -1] ?? null;
@@ -149,7 +151,7 @@ function toTemplateColumn(column: SheetColumn): TemplateColumn {
   return { title: column.name, help: column.description ?? '', ...(rule ? { rule } : {}) };
 }
 
-function ruleOf({ type, restrictions }: SheetColumn): CellRule | undefined {
+function ruleOf({ type, restrictions }: SheetColumn): CellValidationRule | undefined {
   if (restrictions?.length) return { type: 'list', values: restrictions.map(String) };
   switch (type) {
     case 'int':

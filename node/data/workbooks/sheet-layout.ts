@@ -1,11 +1,11 @@
 /** Finds the columns of a sample sheet in a workbook by their titles. Pure. */
 import type { SheetColumn } from '../collections/sample-sheet-columns.js';
-import { targetOf } from './column-titles.js';
+import { inferColumnTypeFromTitle } from './column-titles.js';
 import type { Spreadsheet } from './spreadsheet.js';
-import { findHeader, type Header, unfit } from './table.js';
+import { createInvalidWorkbookError, findHeader, type SheetHeaderRow } from './table.js';
 
 /** A workbook column that holds a file URL (`url`, `url_1`) or the element identifier (`list_identifiers`). */
-export interface FileTitle {
+export interface FileColumnTitle {
   key: string;
   title: string;
 }
@@ -30,11 +30,11 @@ const SPELLINGS = [
  * column, or -1 for an absent optional column.
  * @throws `workbooks/unfit`
  */
-export function sheetLayout(
+export function locateSheetColumns(
   sheet: Spreadsheet,
-  files: readonly FileTitle[],
+  files: readonly FileColumnTitle[],
   columns: readonly SheetColumn[],
-): { header: Header; places: number[]; notes: string[] } {
+): { header: SheetHeaderRow; places: number[]; notes: string[] } {
   const wanted = [...files.map(({ title }) => title), ...columns.map(({ name }) => name)];
   const header = findHeader(sheet, (titles) => matchTitles(wanted, titles).filter((at) => at !== ABSENT).length);
   const { titles } = header;
@@ -43,13 +43,13 @@ export function sheetLayout(
   if (sheet.rows.length <= 1) return { header, places, notes: ['The sheet has no rows below its titles.'] };
   const isFree = (at: number) => Boolean(titles[at]) && !places.includes(at);
   const missing = (title: string) =>
-    unfit(
+    createInvalidWorkbookError(
       `it has no column titled "${title}". The titles in line ${header.index + 1} are: ${titles.filter(Boolean).join(', ')}`,
     );
   const twice = titles.find(
     (title, at) => isFree(at) && places.some((other) => plain(titles[other] ?? '') === plain(title)),
   );
-  if (twice !== undefined) throw unfit(`two columns are titled "${twice}". Rename or delete one`);
+  if (twice !== undefined) throw createInvalidWorkbookError(`two columns are titled "${twice}". Rename or delete one`);
   const notes: string[] = [];
   for (const [index, file] of files.entries()) {
     if (places[index] !== ABSENT) continue;
@@ -63,7 +63,9 @@ export function sheetLayout(
     notes.push(`The column "${titles[at]}" was read as "${file.title}".`);
   }
   const end = titles.indexOf('', Math.max(...places));
-  const unread = titles.filter((title, at) => isFree(at) && (end < 0 || at < end) && targetOf(title) === undefined);
+  const unread = titles.filter(
+    (title, at) => isFree(at) && (end < 0 || at < end) && inferColumnTypeFromTitle(title) === undefined,
+  );
   for (const [index, { name, optional }] of columns.entries()) {
     if (places[files.length + index] !== ABSENT) continue;
     // An unrecognised column may be a misspelling of this optional column.
@@ -96,5 +98,5 @@ function keyOfTitle(title: string): string | undefined {
   const mate = /(?:^|[^a-z])(?:r|read|fastq|file|ur[il])[\s_.-]?([12])(?!\d)/i.exec(title)?.[1];
   if (/forward/i.test(title)) return 'url';
   if (/reverse/i.test(title) || mate === '2') return 'url_1';
-  return mate === '1' || targetOf(title) === 'url' ? 'url' : undefined;
+  return mate === '1' || inferColumnTypeFromTitle(title) === 'url' ? 'url' : undefined;
 }

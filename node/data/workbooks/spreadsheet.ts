@@ -4,23 +4,23 @@
  */
 
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { readRows } from '../../formats/datatypes/sniffing/csv.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { readCsvRows } from '../../formats/datatypes/sniffing/csv.js';
 import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
 import { workbookErrors } from './errors.js';
-import { type Cell, readXlsx } from './xlsx-reader.js';
+import { readXlsx, type SpreadsheetCell } from './xlsx-reader.js';
 
 export interface Spreadsheet {
   contentType: string;
   /** Field delimiter of a text file; undefined for an Excel workbook. */
   delimiter?: string;
-  rows: readonly (readonly Cell[])[];
+  rows: readonly (readonly SpreadsheetCell[])[];
 }
 
 /** Maximum number of rows in a sheet, including the header row. */
-export const ROWS_MAX = 20_001;
+export const WORKBOOK_ROWS_MAX = 20_001;
 /** Number of leading rows that are searched for the header row. */
-export const HEADING_ROWS_MAX = 30;
+export const HEADER_SEARCH_ROWS_MAX = 30;
 const SAMPLE_CHARS_MAX = 64 * 1024;
 const DELIMITERS = ['\t', ';', ','] as const;
 const COLUMNS_MAX = 256;
@@ -36,8 +36,8 @@ export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
   if (bytes.length === 0) throw workbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
   const sheet = bytes.subarray(0, ZIP.length).equals(ZIP) ? await workbook(bytes) : delimited(bytes);
   // The readers return one row more than the limit, so that an oversized sheet can be detected.
-  if (sheet.rows.length > ROWS_MAX) {
-    throw workbookErrors('unfit', { reason: `it has more than ${ROWS_MAX - 1} rows below its titles` });
+  if (sheet.rows.length > WORKBOOK_ROWS_MAX) {
+    throw workbookErrors('unfit', { reason: `it has more than ${WORKBOOK_ROWS_MAX - 1} rows below its titles` });
   }
   checkSize(sheet.rows);
   return sheet;
@@ -48,7 +48,7 @@ export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
  * expanded.
  */
 function checkSize(rows: Spreadsheet['rows']): void {
-  const budget = new Budget('workbook', 'The sheet');
+  const budget = new InputBudget('workbook', 'The sheet');
   budget.check('cells', rows.length * (rows[0]?.filter((title) => title !== null && title !== '').length ?? 0));
   for (const row of rows) {
     for (const cell of row) {
@@ -61,7 +61,7 @@ function checkSize(rows: Spreadsheet['rows']): void {
 
 async function workbook(bytes: Buffer): Promise<Spreadsheet> {
   try {
-    const rows = await readXlsx(bytes, { rowsMax: ROWS_MAX + 1, columnsMax: COLUMNS_MAX });
+    const rows = await readXlsx(bytes, { rowsMax: WORKBOOK_ROWS_MAX + 1, columnsMax: COLUMNS_MAX });
     return { contentType: XLSX_TYPE, rows };
   } catch (error) {
     if (isDomainError(error)) throw error;
@@ -74,9 +74,9 @@ function delimited(bytes: Buffer): Spreadsheet {
   const text = decodeText(bytes);
   const delimiter = delimiterOf(text);
   const rows: string[][] = [];
-  for (const row of readRows(text, { delimiter, quote: '"' })) {
+  for (const row of readCsvRows(text, { delimiter, quote: '"' })) {
     rows.push(row.slice(0, COLUMNS_MAX));
-    if (rows.length > ROWS_MAX) break;
+    if (rows.length > WORKBOOK_ROWS_MAX) break;
   }
   const contentType = { '\t': 'text/tab-separated-values', ',': 'text/csv', ';': 'text/plain' }[delimiter];
   return { contentType, delimiter, rows };
@@ -87,8 +87,8 @@ function delimited(bytes: Buffer): Spreadsheet {
  */
 function delimiterOf(text: string): (typeof DELIMITERS)[number] {
   const counts = DELIMITERS.map((delimiter) => {
-    const rows = [...readRows(text.slice(0, SAMPLE_CHARS_MAX), { delimiter, quote: '"' })];
-    const split = rows.slice(0, 2 * HEADING_ROWS_MAX).map((row) => row.length > 1);
+    const rows = [...readCsvRows(text.slice(0, SAMPLE_CHARS_MAX), { delimiter, quote: '"' })];
+    const split = rows.slice(0, 2 * HEADER_SEARCH_ROWS_MAX).map((row) => row.length > 1);
     // Do not count a heading's commas, or a table with decimal commas in every row could be detected as
     // comma-separated.
     const prose = delimiter === ',' ? rows.findIndex((row) => !row[1]?.startsWith(' ')) : 0;

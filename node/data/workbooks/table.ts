@@ -2,25 +2,25 @@
  * Finds the table in a hand-edited sheet, which may have a heading, a row of units, and empty rows and columns. A row
  * with values is read, rejected, or reported in a note; it is never dropped silently. No I/O.
  */
-import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
 import { workbookErrors } from './errors.js';
-import { HEADING_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
-import type { Cell } from './xlsx-reader.js';
+import { HEADER_SEARCH_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
+import type { SpreadsheetCell } from './xlsx-reader.js';
 
-export interface Line {
+export interface SheetDataRow {
   /** One-based row number, as a spreadsheet program shows it. */
   number: number;
-  cells: readonly Cell[];
+  cells: readonly SpreadsheetCell[];
 }
 
-export interface Header {
+export interface SheetHeaderRow {
   /** Zero-based index of the header row. */
   index: number;
   titles: string[];
 }
 
 /** Indices of the sheet columns that are read. */
-export interface Layout {
+export interface SheetColumnLayout {
   /** Index of the column that must have a value in every row. */
   key: number;
   used: readonly number[];
@@ -32,12 +32,12 @@ const TITLE_CHARS_MAX = 300;
 const DETACHED_TITLE_CHARS_MAX = 30;
 const BRACKETED = /^(?:\(.*\)|\[.*\]|-)$/;
 
-export const cellText = (cell: Cell | undefined) => String(cell ?? '').trim();
+export const cellText = (cell: SpreadsheetCell | undefined) => String(cell ?? '').trim();
 
 /** Finds the header row: the first of the rows in which `countKnown` recognises the most titles. */
-export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[]) => number): Header {
+export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[]) => number): SheetHeaderRow {
   let best = { index: 0, titles: [] as string[], known: -1 };
-  for (const [index, row] of rows.slice(0, HEADING_ROWS_MAX).entries()) {
+  for (const [index, row] of rows.slice(0, HEADER_SEARCH_ROWS_MAX).entries()) {
     const titles = Array.from(row, (cell) => cellText(cell).slice(0, TITLE_CHARS_MAX));
     const known = titles.some(Boolean) ? countKnown(titles) : -1;
     if (known > best.known) best = { index, titles, known };
@@ -49,7 +49,7 @@ export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[])
  * Replaces URLs and instructions in a header row with empty strings, because they may start or end with a title
  * keyword.
  */
-export function plausibleTitles(titles: readonly string[]): string[] {
+export function blankNonTitleCells(titles: readonly string[]): string[] {
   const gap = titles.indexOf('', titles.findIndex(Boolean));
   return titles.map((title, at) =>
     title.includes('://') || (gap >= 0 && at > gap && title.length > DETACHED_TITLE_CHARS_MAX) ? '' : title,
@@ -60,16 +60,16 @@ export function plausibleTitles(titles: readonly string[]): string[] {
  * Returns a sheet's data rows, and notes about the rows that were skipped.
  * @throws `workbooks/unfit`, `input/over-limit`
  */
-export function dataLines(
+export function readSheetDataRows(
   { rows, delimiter }: Spreadsheet,
-  header: Header,
-  layout: Layout,
-): { lines: Line[]; notes: string[] } {
+  header: SheetHeaderRow,
+  layout: SheetColumnLayout,
+): { lines: SheetDataRow[]; notes: string[] } {
   const { key, used, numeric = [] } = layout;
   const { titles } = header;
-  new Budget('workbook', 'The sheet').check('cells', rows.length * used.length);
+  new InputBudget('workbook', 'The sheet').check('cells', rows.length * used.length);
   const width = titles.findLastIndex(Boolean) + 1;
-  const lines: Line[] = [];
+  const lines: SheetDataRow[] = [];
   const notes =
     header.index > 0 ? [`The titles are in line ${header.index + 1}. The lines above it were not read.`] : [];
   for (const [index, cells] of rows.entries()) {
@@ -85,14 +85,18 @@ export function dataLines(
     } else if (filled.length === 1 && text(0).startsWith('# ')) {
       notes.push(`Line ${number} was skipped as a comment.`);
     } else if (text(key) === '') {
-      throw unfit(`line ${number} has values, but no "${titles[key]}". Fill that cell, or delete the line`);
+      throw createInvalidWorkbookError(
+        `line ${number} has values, but no "${titles[key]}". Fill that cell, or delete the line`,
+      );
     } else if (delimiter === ',' && text(width) !== '') {
-      throw unfit(`line ${number} has more values than there are titles. Put values that contain a comma in quotes`);
+      throw createInvalidWorkbookError(
+        `line ${number} has more values than there are titles. Put values that contain a comma in quotes`,
+      );
     } else lines.push({ number, cells });
   }
   return { lines, notes };
 }
 
-export function unfit(reason: string) {
+export function createInvalidWorkbookError(reason: string) {
   return workbookErrors('unfit', { reason });
 }

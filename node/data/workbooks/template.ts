@@ -3,26 +3,26 @@
  * separates the instructions, so that they are not read as part of the table.
  */
 import type { Cell as WrittenCell } from 'write-excel-file/node';
-import { EXTRA_COLUMNS } from './column-titles.js';
-import type { Cell } from './xlsx-reader.js';
+import { OPTIONAL_WORKBOOK_COLUMNS } from './column-titles.js';
+import type { SpreadsheetCell } from './xlsx-reader.js';
 
 export interface TemplateColumn {
   title: string;
   help: string;
   width?: number;
-  rule?: CellRule;
+  rule?: CellValidationRule;
 }
 
-export type CellRule =
+export type CellValidationRule =
   | { type: 'whole' | 'decimal' | 'uri' | 'truth' }
   | { type: 'list'; values: readonly string[] }
   /** Rule for prefilled element identifiers, which the user should not change. */
   | { type: 'kept'; rows: number };
 
-export interface Template {
+export interface WorkbookTemplate {
   title: string;
   columns: readonly TemplateColumn[];
-  rows?: readonly (readonly Cell[])[];
+  rows?: readonly (readonly SpreadsheetCell[])[];
   instructions: readonly string[];
   /** Whether to add a second sheet that lists the optional columns. */
   extraColumns: boolean;
@@ -36,7 +36,7 @@ const LIST_CHARS_MAX = 255;
 const SHEET_XML = 'xl/worksheets/sheet{id}.xml';
 
 /** Creates a template column for a file's URL. */
-export function addressColumn(title: string, width: number): TemplateColumn {
+export function createUrlColumn(title: string, width: number): TemplateColumn {
   return {
     title,
     help: 'The URL of the file, starting with https://, ftp:// or another scheme that this Galaxy supports.',
@@ -45,13 +45,13 @@ export function addressColumn(title: string, width: number): TemplateColumn {
   };
 }
 
-export async function writeTemplate({
+export async function writeWorkbookTemplate({
   title,
   columns,
   rows = [],
   instructions,
   extraColumns,
-}: Template): Promise<Buffer> {
+}: WorkbookTemplate): Promise<Buffer> {
   const { default: writeXlsxFile } = await import('write-excel-file/node');
   const utility = await import('write-excel-file/utility');
   const beside = buildInstructionCells(columns, instructions);
@@ -90,7 +90,7 @@ export async function writeTemplate({
     sheet: 'More columns',
     data: [
       ['Column', 'Meaning', 'Accepted titles'].map(bold),
-      ...EXTRA_COLUMNS.map(({ label, help, titles }) => [label, help, titles]),
+      ...OPTIONAL_WORKBOOK_COLUMNS.map(({ label, help, titles }) => [label, help, titles]),
     ],
     columns: [{ width: WIDTH }, { width: HELP_WIDTH }, { width: 40 }],
   };
@@ -112,7 +112,7 @@ function buildInstructionCells(columns: readonly TemplateColumn[], instructions:
 const bold = (value: string) => ({ value, fontWeight: 'bold' as const });
 
 /** Converts a value to a cell. Strings are typed explicitly, so that they are never treated as formulas. */
-function toCell(value: Cell): WrittenCell {
+function toCell(value: SpreadsheetCell): WrittenCell {
   return typeof value === 'string' ? { value, type: String } : value;
 }
 
@@ -125,7 +125,7 @@ function sheetName(title: string): string {
   return name || 'Sheet';
 }
 
-function ruleXml(rule: CellRule, column: string, escaped: (text: string) => string): string {
+function ruleXml(rule: CellValidationRule, column: string, escaped: (text: string) => string): string {
   const cell = `${column}2`;
   const xml = (type: string, formula: string, message: string, last = LAST_ROW) =>
     `<dataValidation type="${type}" allowBlank="1" showErrorMessage="1" errorTitle="Invalid value" error="${message}"` +

@@ -16,7 +16,7 @@ export function isDateFormat(id: number, code: string | undefined): boolean {
 }
 
 /** Formats an Excel serial date as `2026-03-01`, `2026-03-01T09:30:00`, or a time only. */
-export function timeText(days: number, since1904: boolean): string | number {
+export function formatExcelDate(days: number, since1904: boolean): string | number {
   const ms = Math.round((days - (since1904 ? UNIX_DAY.since1904 : UNIX_DAY.since1900)) * 86_400) * 1000;
   if (!(Math.abs(ms) < 8.64e15)) return days;
   const text = new Date(ms).toISOString().slice(0, 19);

@@ -5,8 +5,8 @@
 
 import { posix } from 'node:path';
 import type { Entry, ZipFile } from 'yauzl';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { Slices, STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
+import { EventLoopYielder, STEPS_PER_YIELD } from '../../../protocol/runtime/event-loop-yielder.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
 import { workbookErrors } from './errors.js';
 
 /** Bytes of XML parsed per event-loop turn, which takes a few milliseconds. */
@@ -22,14 +22,14 @@ export interface XmlEvents {
   isDone?(): boolean;
 }
 
-export interface Relation {
+export interface XlsxRelationship {
   /** Last segment of the relationship's type URI: `worksheet`, `styles`, `sharedStrings`. */
   type: string;
   path: string;
 }
 
 export class XlsxParts {
-  private readonly budget = new Budget('workbook', 'The decompressed workbook');
+  private readonly budget = new InputBudget('workbook', 'The decompressed workbook');
 
   private constructor(
     private readonly zip: ZipFile,
@@ -72,10 +72,10 @@ export class XlsxParts {
       depth -= 1;
       events.close?.(localName(name));
     };
-    const slices = new Slices('reading a workbook');
+    const slices = new EventLoopYielder('reading a workbook');
     const decoder = new TextDecoder();
     for await (const chunk of await this.zip.openReadStreamPromise(entry)) {
-      if (slices.isDue(((chunk as Buffer).length / BYTES_PER_TURN) * STEPS_PER_TURN)) await slices.pause();
+      if (slices.isDue(((chunk as Buffer).length / BYTES_PER_TURN) * STEPS_PER_YIELD)) await slices.pause();
       xml.write(decoder.decode(chunk as Buffer, { stream: true }));
       if (events.isDone?.()) return;
     }
@@ -83,9 +83,9 @@ export class XlsxParts {
   }
 
   /** Returns a part's relationships by id. An empty `path` returns those of the whole package. */
-  async relations(path: string): Promise<Map<string, Relation>> {
+  async relations(path: string): Promise<Map<string, XlsxRelationship>> {
     const folder = posix.dirname(path);
-    const found = new Map<string, Relation>();
+    const found = new Map<string, XlsxRelationship>();
     await this.read(posix.join(folder, '_rels', `${posix.basename(path)}.rels`), {
       open(name, { Id: id, Type: type = '', Target: target }) {
         if (name !== 'Relationship' || !id || !target) return;

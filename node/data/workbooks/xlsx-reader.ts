@@ -3,7 +3,7 @@
  * libraries allocate a table up to the outermost cell, so one stray character in a sheet's last row would crash the
  * process.
  */
-import { isDateFormat, timeText } from './xlsx-dates.js';
+import { formatExcelDate, isDateFormat } from './xlsx-dates.js';
 import { XlsxParts } from './xlsx-parts.js';
 
 /** Excel's length limit for a number format string. */
@@ -26,7 +26,7 @@ interface Book {
  * Reads the rows of the first sheet; an empty row is an empty array.
  * @throws Errors from yauzl and sax if the file is damaged
  */
-export async function readXlsx(bytes: Buffer, limits: Limits): Promise<Cell[][]> {
+export async function readXlsx(bytes: Buffer, limits: Limits): Promise<SpreadsheetCell[][]> {
   const parts = await XlsxParts.open(bytes);
   return sheetRows(parts, await bookOf(parts), limits);
 }
@@ -86,8 +86,8 @@ async function dateStyles(parts: XlsxParts, path: string): Promise<boolean[]> {
   return dates;
 }
 
-async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: Limits): Promise<Cell[][]> {
-  const rows: Cell[][] = [];
+async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: Limits): Promise<SpreadsheetCell[][]> {
+  const rows: SpreadsheetCell[][] = [];
   const collector = new TextCollector();
   let row = -1;
   let column = -1;
@@ -111,7 +111,7 @@ async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: 
       const value = cellValue(collector.take(), kind, book);
       if (value === null || !(row >= 0 && row < rowsMax && column >= 0 && column < columnsMax)) return;
       while (rows.length <= row) rows.push([]);
-      const cells = rows[row] as Cell[];
+      const cells = rows[row] as SpreadsheetCell[];
       while (cells.length < column) cells.push(null);
       cells[column] = value;
     },
@@ -119,14 +119,14 @@ async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: 
   return rows;
 }
 
-function cellValue(text: string, { type, style }: { type: string; style: number }, book: Book): Cell {
+function cellValue(text: string, { type, style }: { type: string; style: number }, book: Book): SpreadsheetCell {
   if (text === '') return null;
   if (type === 's') return book.strings[Number(text)] || null;
   if (type === 'b') return text === '1' || text === 'true';
   if (type !== 'n') return text;
   const number = Number(text);
   if (!Number.isFinite(number)) return text;
-  return book.dates[style] ? timeText(number, book.since1904) : number;
+  return book.dates[style] ? formatExcelDate(number, book.since1904) : number;
 }
 
 /** Returns the zero-based column index of a cell reference: `AB12` gives 27. */
@@ -163,4 +163,4 @@ class TextCollector {
   }
 }
 
-export type Cell = string | number | boolean | null;
+export type SpreadsheetCell = string | number | boolean | null;

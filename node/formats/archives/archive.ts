@@ -7,11 +7,11 @@ import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { compressionOf, readPackedPrefix, readPrefix } from '../datatypes/prefix.js';
-import { PackedDataError } from './packed-data-error.js';
-import { filesInTar, type TarFile } from './tar.js';
-import { unpack } from './unpack.js';
-import { filesInZip } from './zip.js';
+import { detectCompression, readDecompressedPrefix, readPrefix } from '../datatypes/prefix.js';
+import { decompressFile } from './decompress.js';
+import { readTarFiles, type TarFile } from './tar.js';
+import { UnreadableArchiveError } from './unreadable-archive-error.js';
+import { readZipFiles } from './zip.js';
 
 export interface ArchivedFile {
   /** Path inside the archive, with forward slashes. */
@@ -43,7 +43,7 @@ export async function unpackArchive(
   { folder, filesMax, write }: ArchiveOptions,
 ): Promise<ArchivedFile[]> {
   const files: ArchivedFile[] = [];
-  for await (const { path, content } of await filesInArchive(file)) {
+  for await (const { path, content } of await readArchiveFiles(file)) {
     const parts = path.split('/').filter((part) => part !== '' && part !== '.');
     if (parts.length === 0 || MACOS_METADATA.test(parts.join('/'))) continue;
     if (files.length >= filesMax) throw new Error(`The archive has more than ${filesMax} files.`);
@@ -56,18 +56,18 @@ export async function unpackArchive(
 
 /**
  * Iterates over the files in a zip or tar archive. Read or skip each file before requesting the next.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
-export async function filesInArchive(file: string): Promise<AsyncIterable<TarFile>> {
+export async function readArchiveFiles(file: string): Promise<AsyncIterable<TarFile>> {
   const { bytes } = await readPrefix(file, HEAD_BYTES);
-  if (bytes.toString('latin1', 0, 2) === 'PK') return filesInZip(file);
-  if (isTar(bytes)) return filesInTar(createReadStream(file));
-  const compression = compressionOf(bytes);
+  if (bytes.toString('latin1', 0, 2) === 'PK') return readZipFiles(file);
+  if (isTar(bytes)) return readTarFiles(createReadStream(file));
+  const compression = detectCompression(bytes);
   if (compression === 'gzip' || compression === 'bzip2') {
-    const inner = await readPackedPrefix(file, compression, HEAD_BYTES);
-    if (inner !== undefined && isTar(inner.bytes)) return filesInTar(unpack(file, compression));
+    const inner = await readDecompressedPrefix(file, compression, HEAD_BYTES);
+    if (inner !== undefined && isTar(inner.bytes)) return readTarFiles(decompressFile(file, compression));
   }
-  throw new PackedDataError('The file is not a zip, tar, tar.gz or tar.bz2 archive.');
+  throw new UnreadableArchiveError('The file is not a zip, tar, tar.gz or tar.bz2 archive.');
 }
 
 function isTar(head: Buffer): boolean {
@@ -75,7 +75,7 @@ function isTar(head: Buffer): boolean {
 }
 
 /** Strips the top-level folder from the paths, if all files are in the same one. */
-export function withoutRoot(files: readonly ArchivedFile[]): ArchivedFile[] {
+export function stripCommonRootFolder(files: readonly ArchivedFile[]): ArchivedFile[] {
   const root = files[0]?.path.split('/')[0];
   const isCommonRoot = files.every(({ path }) => path.startsWith(`${root}/`));
   return isCommonRoot
@@ -89,8 +89,8 @@ const ALGORITHMS = ['sha512', 'sha256', 'sha1', 'md5'] as const;
  * Verifies a BagIt bag against its manifest, and returns its payload files.
  * @throws A plain `Error` with a message for the user
  */
-export async function bagContent(all: readonly ArchivedFile[]): Promise<ArchivedFile[]> {
-  const files = all.some(({ path }) => path === 'bagit.txt') ? all : withoutRoot(all);
+export async function readBagItPayload(all: readonly ArchivedFile[]): Promise<ArchivedFile[]> {
+  const files = all.some(({ path }) => path === 'bagit.txt') ? all : stripCommonRootFolder(all);
   const byPath = new Map(files.map((one) => [one.path, one.file]));
   if (!byPath.has('bagit.txt')) throw new Error('The archive is not a BagIt bag: it has no bagit.txt file.');
   if (byPath.has('fetch.txt')) {
@@ -108,7 +108,7 @@ export async function bagContent(all: readonly ArchivedFile[]): Promise<Archived
     if (hash === undefined) continue;
     const file = byPath.get(path);
     if (file === undefined) throw new Error(`The BagIt bag is incomplete: ${path} is missing.`);
-    if ((await hashOf(file, algorithm)) !== hash.toLowerCase()) {
+    if ((await computeFileChecksum(file, algorithm)) !== hash.toLowerCase()) {
       throw new Error(`The BagIt bag is damaged: the checksum of ${path} does not match the manifest.`);
     }
   }
@@ -117,7 +117,7 @@ export async function bagContent(all: readonly ArchivedFile[]): Promise<Archived
     .map(({ path, file }) => ({ file, path: path.slice('data/'.length) }));
 }
 
-export async function hashOf(file: string, algorithm: string): Promise<string> {
+export async function computeFileChecksum(file: string, algorithm: string): Promise<string> {
   const hash = createHash(algorithm);
   await pipeline(createReadStream(file), hash);
   return hash.digest('hex');

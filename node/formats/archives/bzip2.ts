@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Input } from 'seek-bzip';
-import { PackedDataError } from './packed-data-error.js';
+import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
 /** Size of the input buffer. It exceeds the largest possible block: 900,050 symbols of 20 bits, plus tables. */
 const WINDOW_BYTES = 2.5 * 1024 * 1024;
@@ -15,7 +15,7 @@ const END_MARK = 0x177245385090n;
 
 /**
  * Streams the decompressed content of a bzip2 file.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
 export async function* bunzip(file: string): AsyncGenerator<Buffer> {
   // Load the decoder lazily, because few uploads use bzip2.
@@ -32,12 +32,12 @@ export async function* bunzip(file: string): AsyncGenerator<Buffer> {
         yield* output.take();
         await input.fill();
       }
-      if (stream.reader.read(32) >>> 0 !== stream.streamCRC) throw PackedDataError.damaged('bzip2');
+      if (stream.reader.read(32) >>> 0 !== stream.streamCRC) throw UnreadableArchiveError.damaged('bzip2');
       await input.fill();
     }
   } catch (error) {
     // The decoder reports corrupt data as a `TypeError`.
-    if (error instanceof TypeError) throw PackedDataError.damaged('bzip2', { cause: error });
+    if (error instanceof TypeError) throw UnreadableArchiveError.damaged('bzip2', { cause: error });
     throw error;
   } finally {
     await handle.close();
@@ -45,7 +45,7 @@ export async function* bunzip(file: string): AsyncGenerator<Buffer> {
 }
 
 /** Whether the file ends with a bzip2 end-of-stream marker. Nothing is decompressed. */
-export async function endsAsBzip2(file: string): Promise<boolean> {
+export async function hasBzip2EndMarker(file: string): Promise<boolean> {
   const handle = await open(file, 'r');
   try {
     const { size } = await handle.stat();
@@ -84,7 +84,7 @@ class Window implements Input {
   }
 
   readByte(): number {
-    if (this.at >= this.end) throw PackedDataError.cutOff('bzip2');
+    if (this.at >= this.end) throw UnreadableArchiveError.cutOff('bzip2');
     return this.bytes[this.at++] as number;
   }
 

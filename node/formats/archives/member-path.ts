@@ -2,19 +2,19 @@
  * Prevents path traversal when archives are read or written. Backslashes count as separators, because they do on
  * Windows.
  */
-import { printable } from '../../../protocol/runtime/errors.js';
-import { PackedDataError } from './packed-data-error.js';
+import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
+import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
 const PARENT = /(?<=^|[/\\])\.\.(?=$|[/\\\0])/g;
 
 /**
  * Rejects an archive member's path if it contains a `..` segment.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
-export function refuseEscapingPath(path: string): void {
+export function rejectPathTraversal(path: string): void {
   if (path.search(PARENT) >= 0) {
-    throw new PackedDataError(
-      `The archive contains an unsafe path that points outside the archive (${printable(path)}).`,
+    throw new UnreadableArchiveError(
+      `The archive contains an unsafe path that points outside the archive (${sanitiseForDisplay(path)}).`,
     );
   }
 }
@@ -23,6 +23,6 @@ export function refuseEscapingPath(path: string): void {
  * Rewrites `..` segments and absolute paths for use in an archive. Earlier versions stored extra files with such paths,
  * and these must remain exportable.
  */
-export function safeMemberPath(path: string): string {
+export function sanitizeArchivePath(path: string): string {
   return path.replace(PARENT, '__').replace(/^(?:[/\\]|[A-Za-z]:)/, '_$&');
 }

@@ -1,15 +1,15 @@
 /**
  * Reads ustar, pax, GNU and v7 archives, and writes ustar and pax. `tar-stream` codes the headers; this module steps from one
  * header to the next. The library's `extract` stream is not used, because it cannot seek or run synchronously, and it reads past
- * the end-of-archive marker. See docs/decisions/057-archive-libraries.md.
+ * the end-of-archive marker. See docs/design/decisions/057-archive-libraries.md.
  * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
  */
 
 import { isAscii } from 'node:buffer';
 import codec from 'tar-stream/headers.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { refuseEscapingPath, safeMemberPath } from './member-path.js';
-import { PackedDataError } from './packed-data-error.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { rejectPathTraversal, sanitizeArchivePath } from './member-path.js';
+import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
 export interface TarFile {
   path: string;
@@ -37,7 +37,7 @@ export interface TarMember {
 
 type Overrides = Partial<Pick<TarHeader, 'path' | 'link' | 'size'>>;
 
-export const BLOCK_BYTES = 512;
+export const TAR_BLOCK_BYTES = 512;
 const KINDS: Readonly<Record<string, TarEntry['kind']>> = {
   0: 'file',
   1: 'hard link',
@@ -54,31 +54,31 @@ const ATTRIBUTES = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
 
 /**
  * Iterates over the regular files in a tar stream.
- * @throws `PackedDataError`, `input/over-limit`
+ * @throws `UnreadableArchiveError`, `input/over-limit`
  */
-export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
-  for await (const { kind, path, content } of entriesInTar(source)) {
-    refuseEscapingPath(path);
+export async function* readTarFiles(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
+  for await (const { kind, path, content } of readTarEntries(source)) {
+    rejectPathTraversal(path);
     if (kind === 'file') yield { path, content };
   }
 }
 
 /**
  * Iterates over all entries in a tar stream, including folders and links.
- * @throws `PackedDataError`, `input/over-limit`
+ * @throws `UnreadableArchiveError`, `input/over-limit`
  */
-export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
+export async function* readTarEntries(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   const reader = new ByteReader(source);
   const cursor = new TarCursor();
-  const budget = new Budget('archive', 'The archive');
+  const budget = new InputBudget('archive', 'The archive');
   try {
     while (!cursor.isDone) {
       await reader.skipTo(cursor.offset);
       const bytes = await reader.read(cursor.length);
       // GNU tar, too, accepts an archive without an end marker.
-      if (bytes.length === 0 && cursor.length === BLOCK_BYTES) return;
-      if (bytes.length < cursor.length) throw PackedDataError.cutOff('tar');
-      const bodyStart = cursor.offset + BLOCK_BYTES;
+      if (bytes.length === 0 && cursor.length === TAR_BLOCK_BYTES) return;
+      if (bytes.length < cursor.length) throw UnreadableArchiveError.cutOff('tar');
+      const bodyStart = cursor.offset + TAR_BLOCK_BYTES;
       const header = cursor.advance(bytes);
       budget.spend('entries');
       // The caller limits the size of file content. All other bytes are invisible to the caller, so they are limited
@@ -95,26 +95,27 @@ export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerat
 }
 
 /** Streams an archive. A member is opened only when the consumer reaches it. */
-export async function* tarOf(members: Iterable<TarMember>): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* streamTarArchive(members: Iterable<TarMember>): AsyncGenerator<Uint8Array, void, undefined> {
   for (const { path, size, open } of members) {
-    yield encodeHeader(safeMemberPath(path), size);
+    yield encodeHeader(sanitizeArchivePath(path), size);
     let sent = 0;
     for await (const chunk of await open()) {
       sent += chunk.length;
       yield chunk;
     }
     if (sent !== size) throw new Error('the size of an archive member differs from its declared size');
-    yield Buffer.alloc(paddedSize(size) - size);
+    yield Buffer.alloc(roundUpToTarBlock(size) - size);
   }
-  yield Buffer.alloc(2 * BLOCK_BYTES);
+  yield Buffer.alloc(2 * TAR_BLOCK_BYTES);
 }
 
-/** The number of bytes that `tarOf` yields for these members. */
-export function tarLength(members: Iterable<Pick<TarMember, 'path' | 'size'>>): number {
-  let length = 2 * BLOCK_BYTES;
+/** The number of bytes that `streamTarArchive` yields for these members. */
+export function computeTarLength(members: Iterable<Pick<TarMember, 'path' | 'size'>>): number {
+  let length = 2 * TAR_BLOCK_BYTES;
   for (const { path, size } of members) {
-    const { records } = headerFields(safeMemberPath(path), size);
-    length += (records ? BLOCK_BYTES + paddedSize(records.length) : 0) + BLOCK_BYTES + paddedSize(size);
+    const { records } = headerFields(sanitizeArchivePath(path), size);
+    length +=
+      (records ? TAR_BLOCK_BYTES + roundUpToTarBlock(records.length) : 0) + TAR_BLOCK_BYTES + roundUpToTarBlock(size);
   }
   return length;
 }
@@ -134,20 +135,20 @@ export class TarCursor {
    * Number of bytes to read next. An extended header's body is read together with the following header, to save a read.
    */
   get length(): number {
-    return paddedSize(this.extension?.size ?? 0) + BLOCK_BYTES;
+    return roundUpToTarBlock(this.extension?.size ?? 0) + TAR_BLOCK_BYTES;
   }
 
   /**
    * Parses the bytes read at `offset`, and moves to the next header.
    * @returns A member and the offset of its content, or undefined after an extended header, a sparse map or the end
    * marker
-   * @throws `PackedDataError`
+   * @throws `UnreadableArchiveError`
    */
   advance(bytes: Buffer): (TarHeader & { start: number }) | undefined {
     this.offset += this.length;
     if (this.extension !== undefined) Object.assign(this.overrides, decodeExtension(this.extension, bytes));
     this.extension = undefined;
-    const block = bytes.subarray(-BLOCK_BYTES);
+    const block = bytes.subarray(-TAR_BLOCK_BYTES);
     const header = this.sparse ?? decodeHeader(block);
     // The map of a GNU sparse file continues in further blocks for as long as their `isextended` byte is set.
     this.sparse = header?.typeflag === 'S' && block[this.sparse ? 504 : 482] ? header : undefined;
@@ -155,15 +156,15 @@ export class TarCursor {
     if (header === undefined) {
       this.isDone = true;
     } else if (header.typeflag === 'g') {
-      this.offset += paddedSize(header.size);
+      this.offset += roundUpToTarBlock(header.size);
     } else if ('xLK'.includes(header.typeflag)) {
-      if (header.size > EXTENSION_BYTES_MAX) throw PackedDataError.damaged('tar');
+      if (header.size > EXTENSION_BYTES_MAX) throw UnreadableArchiveError.damaged('tar');
       this.extension = header;
     } else {
       const member = { ...header, ...this.overrides, start: this.offset };
       if (['file', 'other'].includes(member.kind) && member.path.endsWith('/')) member.kind = 'folder';
       this.overrides = {};
-      this.offset += paddedSize(member.size);
+      this.offset += roundUpToTarBlock(member.size);
       return member;
     }
     return undefined;
@@ -172,7 +173,7 @@ export class TarCursor {
 
 /**
  * Decodes a tar header block. Returns undefined for the end-of-archive marker.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
 export function decodeHeader(block: Buffer): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
@@ -180,19 +181,19 @@ export function decodeHeader(block: Buffer): TarHeader | undefined {
   try {
     header = codec.decode(withUnsignedChecksum(block), 'utf8', true);
   } catch (cause) {
-    throw PackedDataError.damaged('tar', { cause });
+    throw UnreadableArchiveError.damaged('tar', { cause });
   }
   // The codec reports all unknown types as null, so the flag is read here.
   const typeflag = block[156] ? String.fromCharCode(block[156]) : '0';
   // Links, devices and folders have no content, whatever their size field says.
   const size = /[1-6]/.test(typeflag) ? 0 : (header?.size ?? -1);
-  if (header === null || !Number.isSafeInteger(size) || size < 0) throw PackedDataError.damaged('tar');
+  if (header === null || !Number.isSafeInteger(size) || size < 0) throw UnreadableArchiveError.damaged('tar');
   const kind = KINDS[typeflag] ?? 'other';
   return { kind, typeflag, size, path: header.name, link: header.linkname ?? '', mode: header.mode || 0 };
 }
 
-export function paddedSize(size: number): number {
-  return Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
+export function roundUpToTarBlock(size: number): number {
+  return Math.ceil(size / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
 }
 
 /**
@@ -212,7 +213,7 @@ function withUnsignedChecksum(block: Buffer): Buffer {
 function checkPaxLengths(body: Buffer): void {
   for (let offset = 0; body[offset]; ) {
     const length = Number.parseInt(body.toString('latin1', offset, offset + 20), 10);
-    if (!(length > 0) || body[offset + length - 1] !== 0x0a) throw PackedDataError.damaged('tar');
+    if (!(length > 0) || body[offset + length - 1] !== 0x0a) throw UnreadableArchiveError.damaged('tar');
     offset += length;
   }
 }
@@ -243,7 +244,7 @@ function encodeHeader(path: string, size: number): Buffer {
   const header = codec.encode({ ...ATTRIBUTES, name, size, type: 'file' });
   if (records === undefined) return header;
   const pax = codec.encode({ ...ATTRIBUTES, name: 'pax', size: records.length, type: 'pax-header' });
-  return Buffer.concat([pax, records, Buffer.alloc(paddedSize(records.length) - records.length), header]);
+  return Buffer.concat([pax, records, Buffer.alloc(roundUpToTarBlock(records.length) - records.length), header]);
 }
 
 /** Reads exact byte counts from chunks of any size. */
@@ -259,7 +260,7 @@ export class ByteReader {
   async *streamTo(end: number): AsyncGenerator<Buffer> {
     while (this.offset < end) {
       const chunk = await this.some(end - this.offset);
-      if (chunk === undefined) throw PackedDataError.cutOff('tar');
+      if (chunk === undefined) throw UnreadableArchiveError.cutOff('tar');
       yield chunk;
     }
   }

@@ -2,11 +2,11 @@
  * Streams a zip archive of any size without buffering it. Files are stored uncompressed, because large ones are usually
  * compressed already, and each is followed by its checksum. https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
  * `yazl` is not used: it needs about five times the CPU time and omits ZIP64 fields from local headers. See
- * docs/decisions/057-archive-libraries.md.
+ * docs/design/decisions/057-archive-libraries.md.
  */
 
 import { crc32 } from 'node:zlib';
-import { safeMemberPath } from './member-path.js';
+import { sanitizeArchivePath } from './member-path.js';
 
 export interface ZipMember {
   /** Path inside the archive, with forward slashes. */
@@ -39,13 +39,13 @@ interface Written {
 }
 
 /** Streams a zip archive. `members` may be generated while the archive is being sent. */
-export async function* zipOf(
+export async function* streamZipArchive(
   members: Iterable<ZipMember> | AsyncIterable<ZipMember>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const written: Written[] = [];
   let offset = 0;
   for await (const { path, size: expected, open } of members) {
-    const name = Buffer.from(safeMemberPath(path), 'utf8');
+    const name = Buffer.from(sanitizeArchivePath(path), 'utf8');
     // The local header must declare ZIP64 sizes before the file's data is written.
     const isZip64 = expected >= FULL;
     const header = localHeader(name, isZip64);

@@ -3,11 +3,11 @@
 import type { Readable } from 'node:stream';
 import type { Entry, ZipFile } from 'yauzl';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { refuseEscapingPath } from './member-path.js';
-import { PackedDataError } from './packed-data-error.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { rejectPathTraversal } from './member-path.js';
+import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
-export interface ZipContent {
+export interface ZipSummary {
   /** Number of files in the archive. */
   count: number;
   /** Path of the first file in the archive. */
@@ -23,9 +23,9 @@ const IGNORED_ENTRY = /\/$|^__MACOSX\/|(?:^|\/)\.DS_Store$/;
 
 /**
  * Returns a zip archive's file count, first file and declared MIME type.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
-export async function zipContent(file: string): Promise<ZipContent> {
+export async function summarizeZip(file: string): Promise<ZipSummary> {
   return inZip(file, async (zip) => {
     let count = 0;
     let first: string | undefined;
@@ -51,9 +51,9 @@ async function shortText(zip: ZipFile, entry: Entry): Promise<string | undefined
 
 /**
  * Streams the content of the first file in a zip archive.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
-export async function* unzipFirst(file: string): AsyncGenerator<Buffer> {
+export async function* readFirstZipFile(file: string): AsyncGenerator<Buffer> {
   const zip = await openZip(file);
   try {
     const entry = await firstFile(zip);
@@ -67,16 +67,16 @@ export async function* unzipFirst(file: string): AsyncGenerator<Buffer> {
 
 /**
  * Iterates over the files in a zip archive. Read or skip each file before requesting the next.
- * @throws `PackedDataError`
+ * @throws `UnreadableArchiveError`
  */
-export async function* filesInZip(file: string): AsyncGenerator<{ path: string; content: AsyncIterable<Buffer> }> {
+export async function* readZipFiles(file: string): AsyncGenerator<{ path: string; content: AsyncIterable<Buffer> }> {
   const zip = await openZip(file);
   try {
-    const budget = new Budget('archive', 'The archive');
+    const budget = new InputBudget('archive', 'The archive');
     budget.check('entries', zip.entryCount);
     for await (const entry of zip.eachEntry()) {
       budget.check('nameLength', entry.fileName.length);
-      refuseEscapingPath(entry.fileName);
+      rejectPathTraversal(entry.fileName);
       if (IGNORED_ENTRY.test(entry.fileName)) continue;
       yield { path: entry.fileName, content: contentOf(zip, entry) };
     }
@@ -90,7 +90,7 @@ export async function* filesInZip(file: string): AsyncGenerator<{ path: string; 
 async function* contentOf(zip: ZipFile, entry: Entry): AsyncGenerator<Buffer> {
   if (!entry.canDecodeFileData()) {
     const reason = entry.isEncrypted() ? 'is protected by a password' : 'uses an unsupported compression method';
-    throw new PackedDataError(`The zip archive ${reason}. Extract it on your computer and upload its contents.`);
+    throw new UnreadableArchiveError(`The zip archive ${reason}. Extract it on your computer and upload its contents.`);
   }
   try {
     const stream: Readable = await zip.openReadStreamPromise(entry);
@@ -124,14 +124,14 @@ async function openZip(file: string): Promise<ZipFile> {
   } catch (error) {
     // The central directory is at the end of a zip archive, so failing to read it suggests truncation.
     if (isSystemError(error)) throw error;
-    throw PackedDataError.cutOff('zip', { cause: error });
+    throw UnreadableArchiveError.cutOff('zip', { cause: error });
   }
 }
 
 function toArchiveError(error: unknown): unknown {
-  return error instanceof PackedDataError || isDomainError(error) || isSystemError(error)
+  return error instanceof UnreadableArchiveError || isDomainError(error) || isSystemError(error)
     ? error
-    : PackedDataError.damaged('zip', { cause: error });
+    : UnreadableArchiveError.damaged('zip', { cause: error });
 }
 
 function isSystemError(error: unknown): boolean {

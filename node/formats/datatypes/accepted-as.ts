@@ -43,7 +43,10 @@ const ALSO_ACCEPTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Lists the input formats that accept a dataset of `extension`, including that extension. */
-export function acceptedAs(types: { get(extension: string): Datatype | undefined }, extension: string): string[] {
+export function getAcceptingFormats(
+  types: { get(extension: string): Datatype | undefined },
+  extension: string,
+): string[] {
   const lineage = [extension, ...(types.get(extension)?.parents ?? [])];
   // Tabix files descend from `interval`, but a text tool needs them decompressed.
   if (lineage.includes('interval_tabix.gz')) return [extension, 'interval_tabix.gz', 'data'];

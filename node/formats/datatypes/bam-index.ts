@@ -22,7 +22,7 @@ const INFLATION_FREE_BYTES = 2 ** 20;
 class NotIndexable extends Error {}
 
 /** Builds a BAI index. Returns undefined if the file is corrupt, is not sorted by coordinate, or exceeds a limit. */
-export async function bamIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer | undefined> {
+export async function buildBamIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer | undefined> {
   const source = blocksOf(file);
   try {
     return await indexOf(new BlockReader(source));

@@ -3,11 +3,11 @@
  * decides the type of otherwise empty columns. `NA`, `nan` and `inf` count as numbers.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { readRow } from './sniffing/csv.js';
+import { readCsvRow } from './sniffing/csv.js';
 
 export type ColumnType = 'int' | 'float' | 'list' | 'str';
 
-export interface TableForm {
+export interface TableLayout {
   delimiter: string;
   /** Matches comment lines, which are not data rows. */
   comment: RegExp;
@@ -36,14 +36,14 @@ export function typeOfField(field: string, delimiter: string): ColumnType | unde
 /**
  * Detects the column count, types and names from the start of a table. If `truncated`, the last line may be incomplete.
  */
-export function columnMetadata(text: string, truncated: boolean, form: TableForm): JsonObject {
+export function columnMetadata(text: string, truncated: boolean, form: TableLayout): JsonObject {
   const { delimiter } = form;
   const seen = new ColumnTypeTracker(delimiter);
   let first: ColumnTypeTracker | undefined;
   let names: string[] | undefined;
   let columns = 0;
   let rows = 0;
-  for (const { fields, line, isFirst, isCut } of rowsOf(text, truncated, form)) {
+  for (const { fields, line, isFirst, isCut } of iterateTableRows(text, truncated, form)) {
     if (fields === undefined) {
       if (names === undefined && !line.startsWith('##')) names = splitFields(line.slice(1), delimiter);
       continue;
@@ -71,7 +71,7 @@ export function columnMetadata(text: string, truncated: boolean, form: TableForm
 }
 
 /** Whether a row is the header. As in Galaxy, the file's first line is; a row after comments must contain only text. */
-function isHeader(fields: readonly string[], isFirst: boolean, { header, delimiter }: TableForm): boolean {
+function isHeader(fields: readonly string[], isFirst: boolean, { header, delimiter }: TableLayout): boolean {
   if (header !== 'perhaps') return header === 'always';
   return isFirst || (fields.length > 1 && fields.every((field) => typeOfField(field, delimiter) === 'str'));
 }
@@ -105,7 +105,11 @@ interface Row {
 }
 
 /** Yields a table's rows and comment lines, skipping blank lines. */
-export function* rowsOf(text: string, truncated: boolean, { delimiter, comment }: TableForm): Generator<Row> {
+export function* iterateTableRows(
+  text: string,
+  truncated: boolean,
+  { delimiter, comment }: TableLayout,
+): Generator<Row> {
   const plain = text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
   let isFirst = true;
   for (let at = 0, next = 0; at < plain.length; at = next) {
@@ -117,7 +121,7 @@ export function* rowsOf(text: string, truncated: boolean, { delimiter, comment }
     else if (line.trim() !== '') {
       let fields: string[];
       // A quoted field may contain newlines, so the record can span several lines.
-      if (hasQuotes(line, delimiter)) ({ fields, end: next } = readRow(plain, at, { delimiter, quote: '"' }));
+      if (hasQuotes(line, delimiter)) ({ fields, end: next } = readCsvRow(plain, at, { delimiter, quote: '"' }));
       else fields = line.split(delimiter);
       yield { fields, line, isFirst, isCut: isCut() };
     }
@@ -132,5 +136,5 @@ function hasQuotes(line: string, delimiter: string): boolean {
 
 /** Splits one line into fields. For a multi-line record, returns only the fields that start on this line. */
 export function splitFields(line: string, delimiter: string): string[] {
-  return hasQuotes(line, delimiter) ? readRow(line, 0, { delimiter, quote: '"' }).fields : line.split(delimiter);
+  return hasQuotes(line, delimiter) ? readCsvRow(line, 0, { delimiter, quote: '"' }).fields : line.split(delimiter);
 }

@@ -54,7 +54,7 @@ function parsed(line: string): CompositeFile {
  * Matches uploaded files to the files of a composite datatype, by extension and then by order. Returns a problem if
  * there are too many or a required one is missing.
  */
-export function assignFiles(
+export function matchCompositeFiles(
   files: readonly CompositeFile[],
   given: readonly string[],
   base: string,
@@ -83,7 +83,7 @@ function getExtension(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1).toLowerCase();
 }
 
-export function compositePage(title: string, names: readonly string[]): string {
+export function renderCompositeIndexPage(title: string, names: readonly string[]): string {
   const items = names.map(
     (name) => `<li><a href="${escapeHtml(encodeURIComponent(name))}">${escapeHtml(name)}</a></li>`,
   );

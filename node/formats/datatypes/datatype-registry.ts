@@ -1,8 +1,8 @@
 /** The datatype registry, which implements `Datatypes`. It is immutable, so one instance per process suffices. */
-import { acceptedAs } from './accepted-as.js';
+import { getAcceptingFormats } from './accepted-as.js';
 import type { Datatype, Datatypes, InspectLimits } from './datatypes.js';
-import { DATATYPE_TABLE, type TableRow } from './datatypes-table.js';
-import { INSPECT_DEFAULTS, inspectFile, unpackedType } from './inspect.js';
+import { DATATYPE_TABLE, type DatatypeTableRow } from './datatypes-table.js';
+import { INSPECT_DEFAULTS, inspectFile, stripCompressionSuffix } from './inspect.js';
 import { sniffFile } from './sniff.js';
 import { validateFile } from './validation.js';
 
@@ -14,7 +14,7 @@ export function createDatatypes(defaults: InspectLimits = INSPECT_DEFAULTS): Dat
   const types = new Map(DATATYPE_TABLE.map((row) => [row.extension, datatype(row, rows)]));
   const all = [...types.values()].sort((a, b) => (a.extension < b.extension ? -1 : 1));
   const lineage = (extension: string) => [extension, ...(types.get(extension)?.parents ?? ['data'])];
-  const accepted = new Map(all.map(({ extension }) => [extension, acceptedAs(types, extension)]));
+  const accepted = new Map(all.map(({ extension }) => [extension, getAcceptingFormats(types, extension)]));
   return {
     all: () => all,
     get: (extension) => types.get(extension.toLowerCase()),
@@ -26,14 +26,14 @@ export function createDatatypes(defaults: InspectLimits = INSPECT_DEFAULTS): Dat
     sniff: sniffFile,
     async inspect(file, extension, limits = defaults) {
       const decided = UNDECIDED.has(extension) ? await sniffFile(file) : extension;
-      const kind = { extension: decided, lineage: lineage(unpackedType(decided.toLowerCase())) };
+      const kind = { extension: decided, lineage: lineage(stripCompressionSuffix(decided.toLowerCase())) };
       const seen = await inspectFile(file, kind, limits);
       return limits.validates ? { ...seen, validation: await validateFile(file, kind, limits.countedBytesMax) } : seen;
     },
   };
 }
 
-function datatype(row: TableRow, rows: ReadonlyMap<string, TableRow>): Datatype {
+function datatype(row: DatatypeTableRow, rows: ReadonlyMap<string, DatatypeTableRow>): Datatype {
   const parents: string[] = [];
   for (let parent = row.parent; parent !== undefined; parent = rows.get(parent)?.parent) parents.push(parent);
   return {

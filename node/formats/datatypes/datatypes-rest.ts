@@ -232,7 +232,7 @@ txt emboss gcg hennig86 ig jackknifer jackknifernon mega meganon ncbi nexus nexu
 txt emboss swiss markx0 markx1 markx10 markx2 markx3 pair score srs srspair
 `;
 
-export interface ShortRow {
+export interface CompactDatatypeRow {
   extension: string;
   className: string;
   parent: string;
@@ -247,7 +247,7 @@ const COMPRESSED: Record<string, string> = {
   bz2: 'axt fasta fastq fastqsanger fastqsolexa fastqillumina fastqcssanger gff3 maf tar',
 };
 
-export const REST_ROWS: readonly ShortRow[] = [
+export const ADDITIONAL_DATATYPES: readonly CompactDatatypeRow[] = [
   ...REST.split('\n').flatMap((line) => {
     const [parent = '', module = '', ...types] = line.split(' ');
     return parent === '' || parent === '#' ? [] : types.map((type) => shortRow(type, parent, module));
@@ -259,7 +259,7 @@ export const REST_ROWS: readonly ShortRow[] = [
   ),
 ];
 
-function shortRow(type: string, parent: string, module: string): ShortRow {
+function shortRow(type: string, parent: string, module: string): CompactDatatypeRow {
   const [extension = '', name = defaultClassName(extension), format = '', data = ''] = type.split(':');
   return {
     extension,

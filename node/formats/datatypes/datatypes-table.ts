@@ -2,9 +2,9 @@
  * The known datatypes: extension, class, parent, MIME type, description and EDAM terms. Unknown extensions are treated
  * as `data`. Names and terms match Galaxy's, for compatibility with its client, tools and exported histories.
  */
-import { REST_ROWS } from './datatypes-rest.js';
+import { ADDITIONAL_DATATYPES } from './datatypes-rest.js';
 
-export interface TableRow {
+export interface DatatypeTableRow {
   extension: string;
   className: string;
   parent: string | undefined;
@@ -152,7 +152,7 @@ const ROWS: Row[] = [
 /** Datatypes that the upload form does not offer, such as indexes that tools create. */
 const NOT_UPLOADED = new Set(['crai', 'tabix', 'data']);
 
-const LONG_ROWS: readonly TableRow[] = ROWS.map(
+const LONG_ROWS: readonly DatatypeTableRow[] = ROWS.map(
   ([extension, className, parent, mimetype, description, edamFormat, edamData]) => ({
     extension,
     className: `galaxy.datatypes.${className}`,
@@ -166,13 +166,13 @@ const LONG_ROWS: readonly TableRow[] = ROWS.map(
   }),
 );
 
-export const DATATYPE_TABLE: readonly TableRow[] = withRest(LONG_ROWS);
+export const DATATYPE_TABLE: readonly DatatypeTableRow[] = withRest(LONG_ROWS);
 
 /** Adds the compactly listed datatypes, which inherit their MIME type and missing EDAM terms from their parents. */
-function withRest(known: readonly TableRow[]): TableRow[] {
+function withRest(known: readonly DatatypeTableRow[]): DatatypeTableRow[] {
   const rows = new Map(known.map((row) => [row.extension, row]));
-  const rest = new Map(REST_ROWS.map((row) => [row.extension, row]));
-  const add = (extension: string): TableRow | undefined => {
+  const rest = new Map(ADDITIONAL_DATATYPES.map((row) => [row.extension, row]));
+  const add = (extension: string): DatatypeTableRow | undefined => {
     const found = rows.get(extension);
     const row = rest.get(extension);
     if (found !== undefined || row === undefined) return found;

@@ -3,7 +3,7 @@
  * interfaces. Inspection reads only the given file, up to a size limit.
  */
 
-import type { Validation } from '../../../protocol/account/content.js';
+import type { FileValidationResult } from '../../../protocol/account/content.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 
 export interface Datatype {
@@ -40,7 +40,7 @@ export interface Inspection {
   metadata: JsonObject;
   /** A message that describes why the content is corrupt or truncated. */
   fault?: string;
-  validation?: Validation;
+  validation?: FileValidationResult;
 }
 
 export interface Datatypes {

@@ -6,18 +6,24 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { niceSize } from '../../../protocol/runtime/text/amounts.js';
+import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { PackedDataError } from '../archives/packed-data-error.js';
-import { type Packing, unpack } from '../archives/unpack.js';
+import { decompressFile, type StreamCompression } from '../archives/decompress.js';
+import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import { BAM_HEADER_BYTES, bamMetadata } from './bam-header.js';
-import { columnMetadata, type TableForm } from './columns.js';
+import { columnMetadata, type TableLayout } from './columns.js';
 import type { Inspection, InspectLimits } from './datatypes.js';
-import { intervalColumns } from './interval-columns.js';
+import { detectIntervalColumns } from './interval-columns.js';
 import { LineCounter, type LineCounts } from './line-counts.js';
-import { COMPRESSION_HEAD_BYTES, compressionOf, type Prefix, readPackedPrefix, readPrefix } from './prefix.js';
-import { csvDelimiter } from './sniffing/csv.js';
-import { asUtf8, decodeText, type TextForm, textForm } from './text-encoding.js';
+import {
+  COMPRESSION_HEAD_BYTES,
+  detectCompression,
+  type FilePrefix,
+  readDecompressedPrefix,
+  readPrefix,
+} from './prefix.js';
+import { detectCsvDelimiter } from './sniffing/csv.js';
+import { type DetectedTextEncoding, decodeText, detectTextEncoding, transcodeToUtf8 } from './text-encoding.js';
 import { vcfMetadata } from './vcf-header.js';
 
 export const INSPECT_DEFAULTS: InspectLimits = {
@@ -34,28 +40,28 @@ const PEEK_LINES = 5;
 const PEEK_LINE_CHARS = 256;
 const PEEK_BYTES_MAX = 4096;
 
-export interface Kind {
+export interface DatatypeLineage {
   extension: string;
   /** The datatype and its ancestors. For a compressed type (`bed.gz`), those of its uncompressed form (`bed`). */
   lineage: readonly string[];
 }
 
-export async function inspectFile(file: string, kind: Kind, options: InspectLimits): Promise<Inspection> {
+export async function inspectFile(file: string, kind: DatatypeLineage, options: InspectLimits): Promise<Inspection> {
   const { size } = await stat(file);
   const { extension } = kind;
   if (size === 0) return { extension, state: 'empty', peek: '', blurb: 'empty', metadata: {} };
   const is = (type: string) => kind.lineage.includes(type);
   if (extension === 'bam' || extension.endsWith('.bam')) {
-    const header = await readPackedPrefix(file, 'gzip', BAM_HEADER_BYTES).catch(() => undefined);
+    const header = await readDecompressedPrefix(file, 'gzip', BAM_HEADER_BYTES).catch(() => undefined);
     const metadata = header ? bamMetadata(header.bytes) : {};
-    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: niceSize(size), metadata };
+    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata };
   }
-  const base = unpackedType(extension);
+  const base = stripCompressionSuffix(extension);
   const packing = base === extension ? undefined : await detectFileCompression(file);
   const prefix = await readStart(file, packing, PREFIX_BYTES);
-  const form = prefix && textForm(prefix.bytes);
+  const form = prefix && detectTextEncoding(prefix.bytes);
   if (!prefix || !form || !(is('txt') || packing || extension === 'data')) {
-    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: niceSize(size), metadata: {} };
+    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata: {} };
   }
   const text = decodeText(prefix.bytes);
   const table = tableForm(is, text);
@@ -77,29 +83,33 @@ export async function inspectFile(file: string, kind: Kind, options: InspectLimi
   }
   if (is('vcf')) Object.assign(metadata, vcfMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
-  else if (is('interval')) Object.assign(metadata, intervalColumns(text));
-  const blurb = counts ? blurbOf(base, is, counts) : niceSize(size);
+  else if (is('interval')) Object.assign(metadata, detectIntervalColumns(text));
+  const blurb = counts ? blurbOf(base, is, counts) : formatGalaxySize(size);
   return { extension, state: 'ok', peek: peekOf(text), blurb, metadata, ...(fault ? { fault } : {}) };
 }
 
 /** Removes the compression suffix from a datatype, if any: `bed.gz` becomes `bed`. */
-export function unpackedType(extension: string): string {
+export function stripCompressionSuffix(extension: string): string {
   return extension.replace(/(?<=.)(?:\.gz|\.bz2|_bgzip)$/, '');
 }
 
 /** Detects compression from the content, because the datatype may claim a compression that the file does not have. */
-async function detectFileCompression(file: string): Promise<Packing | undefined> {
-  const packing = compressionOf((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
+async function detectFileCompression(file: string): Promise<StreamCompression | undefined> {
+  const packing = detectCompression((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
   return packing === 'xz' ? undefined : packing;
 }
 
-function readStart(file: string, packing: Packing | undefined, bytesMax: number): Promise<Prefix | undefined> {
-  return packing ? readPackedPrefix(file, packing, bytesMax) : readPrefix(file, bytesMax);
+function readStart(
+  file: string,
+  packing: StreamCompression | undefined,
+  bytesMax: number,
+): Promise<FilePrefix | undefined> {
+  return packing ? readDecompressedPrefix(file, packing, bytesMax) : readPrefix(file, bytesMax);
 }
 
 /** Returns a datatype's delimiter, comment and header conventions, or undefined if it is not tabular. */
-function tableForm(is: (type: string) => boolean, text: string): TableForm | undefined {
-  if (is('csv')) return { delimiter: csvDelimiter(text), comment: /^#/, header: 'always' };
+function tableForm(is: (type: string) => boolean, text: string): TableLayout | undefined {
+  if (is('csv')) return { delimiter: detectCsvDelimiter(text), comment: /^#/, header: 'always' };
   if (is('sam')) return { delimiter: '\t', comment: /^@/, header: 'never' };
   if (is('interval')) return { delimiter: '\t', comment: /^(?:#|track\b|browser\b)/, header: 'never' };
   if (is('gff') || is('vcf')) return { delimiter: '\t', comment: /^#/, header: 'never' };
@@ -107,7 +117,7 @@ function tableForm(is: (type: string) => boolean, text: string): TableForm | und
   return is('tabular') ? { delimiter: '\t', comment: /^#/, header: 'perhaps' } : undefined;
 }
 
-function binaryPeek({ extension }: Kind): string {
+function binaryPeek({ extension }: DatatypeLineage): string {
   return extension === 'data' || extension === 'binary' ? 'binary data' : `${extension} file`;
 }
 
@@ -146,8 +156,8 @@ function printableLine(line: string): string {
 }
 
 interface CountOptions {
-  packing: Packing | undefined;
-  form: TextForm;
+  packing: StreamCompression | undefined;
+  form: DetectedTextEncoding;
   size: number;
   comment: string;
 }
@@ -167,8 +177,8 @@ async function countLines(
   }[packing ?? 'none'];
   let seen = 0;
   try {
-    const source = packing ? unpack(file, packing) : createReadStream(file, { highWaterMark: 256 * 1024 });
-    for await (const bytes of asUtf8(source, form)) {
+    const source = packing ? decompressFile(file, packing) : createReadStream(file, { highWaterMark: 256 * 1024 });
+    for await (const bytes of transcodeToUtf8(source, form)) {
       seen += bytes.length;
       if (seen > bytesMax) return {};
       counter.add(bytes);
@@ -176,7 +186,7 @@ async function countLines(
     }
     return { counts: counter.end() };
   } catch (error) {
-    if (error instanceof PackedDataError) return { fault: error.message };
+    if (error instanceof UnreadableArchiveError) return { fault: error.message };
     throw error;
   }
 }

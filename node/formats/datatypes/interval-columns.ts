@@ -23,7 +23,7 @@ const TITLES = {
 };
 
 /** Detects the column assignments of an interval file from the first comment or data row in `text`. */
-export function intervalColumns(text: string): JsonObject {
+export function detectIntervalColumns(text: string): JsonObject {
   const first = text.split(/[\r\n]+/, 100).find((line) => line.startsWith('#') || line.split('\t').length > 2) ?? '';
   const cells = first.replace(/^#+/, '').split('\t');
   if (!first.startsWith('#'))

@@ -1,19 +1,19 @@
 /** Entry point of the worker thread that sniffs and inspects files for API requests, one at a time. */
 
 import { parentPort } from 'node:worker_threads';
-import { reasonText } from '../../../protocol/runtime/errors.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { createDatatypes } from './datatype-registry.js';
-import type { LookAnswer, LookRequest } from './look-thread.js';
+import type { InspectionRequest, InspectionResponse } from './inspection-thread.js';
 
 const datatypes = createDatatypes();
 
-async function handle({ file, inspect }: LookRequest): Promise<LookAnswer> {
+async function handle({ file, inspect }: InspectionRequest): Promise<InspectionResponse> {
   try {
     if (inspect === undefined) return { extension: await datatypes.sniff(file) };
     return { inspection: await datatypes.inspect(file, inspect.extension, inspect.limits) };
   } catch (error) {
-    return { fault: reasonText(error) };
+    return { fault: getErrorMessage(error) };
   }
 }
 
-parentPort?.on('message', async (request: LookRequest) => parentPort?.postMessage(await handle(request)));
+parentPort?.on('message', async (request: InspectionRequest) => parentPort?.postMessage(await handle(request)));

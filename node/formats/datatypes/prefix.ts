@@ -3,19 +3,19 @@
  * regardless of the file's size or compression ratio.
  */
 import { open } from 'node:fs/promises';
-import { type Packing, unpack } from '../archives/unpack.js';
+import { decompressFile, type StreamCompression } from '../archives/decompress.js';
 
 export { isText } from './text-encoding.js';
 
-export const PREFIX_BYTES_MAX = 1024 * 1024;
+export const FILE_PREFIX_BYTES_MAX = 1024 * 1024;
 
-export interface Prefix {
+export interface FilePrefix {
   bytes: Buffer;
   /** Whether the file continues after these bytes. */
   truncated: boolean;
 }
 
-export async function readPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Promise<Prefix> {
+export async function readPrefix(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<FilePrefix> {
   const handle = await open(file, 'r');
   try {
     const { size } = await handle.stat();
@@ -34,15 +34,15 @@ export async function readPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Pro
 }
 
 /** Reads the start of a compressed file's content. Undefined if nothing can be decompressed. */
-export async function readPackedPrefix(
+export async function readDecompressedPrefix(
   file: string,
-  packing: Packing,
-  bytesMax = PREFIX_BYTES_MAX,
-): Promise<Prefix | undefined> {
+  packing: StreamCompression,
+  bytesMax = FILE_PREFIX_BYTES_MAX,
+): Promise<FilePrefix | undefined> {
   const chunks: Buffer[] = [];
   let length = 0;
   try {
-    for await (const chunk of unpack(file, packing)) {
+    for await (const chunk of decompressFile(file, packing)) {
       chunks.push(chunk);
       length += chunk.length;
       if (length > bytesMax) break;
@@ -53,15 +53,15 @@ export async function readPackedPrefix(
   return { bytes: Buffer.concat(chunks).subarray(0, bytesMax), truncated: length > bytesMax };
 }
 
-export function readGzipPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Promise<Prefix | undefined> {
-  return readPackedPrefix(file, 'gzip', bytesMax);
+export function readGzipPrefix(file: string, bytesMax = FILE_PREFIX_BYTES_MAX): Promise<FilePrefix | undefined> {
+  return readDecompressedPrefix(file, 'gzip', bytesMax);
 }
 
 /** Number of leading bytes needed to detect a file's compression. */
 export const COMPRESSION_HEAD_BYTES = 6;
 
 /** Detects gzip, bzip2 or xz from the magic bytes. Undefined for anything else. */
-export function compressionOf(head: Buffer): Packing | 'xz' | undefined {
+export function detectCompression(head: Buffer): StreamCompression | 'xz' | undefined {
   if (head[0] === 0x1f && head[1] === 0x8b) return 'gzip';
   const text = head.subarray(0, COMPRESSION_HEAD_BYTES).toString('latin1');
   if (/^BZh[1-9]/.test(text)) return 'bzip2';

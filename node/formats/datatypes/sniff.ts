@@ -1,11 +1,11 @@
 /** Detects a file's datatype: reads a sample of the file and passes it to the rules in `sniffing/`. */
 import { open } from 'node:fs/promises';
 import { DATATYPE_TABLE } from './datatypes-table.js';
-import { compressionOf, readPackedPrefix, readPrefix } from './prefix.js';
-import { type Window, windowOf, windowOver } from './sniffing/file-window.js';
-import { hdf5Tree } from './sniffing/hdf5-tree.js';
-import { Sample, type SampleParts } from './sniffing/sample.js';
-import { sniffPacked, sniffSample } from './sniffing/sniff-sample.js';
+import { detectCompression, readDecompressedPrefix, readPrefix } from './prefix.js';
+import { createLimitedBufferReader, createLimitedFileReader, type LimitedFileReader } from './sniffing/file-window.js';
+import { readHdf5Tree } from './sniffing/hdf5-tree.js';
+import { FileSample, type FileSampleParts } from './sniffing/sample.js';
+import { sniffCompressed, sniffSample } from './sniffing/sniff-sample.js';
 import { sqliteTables } from './sniffing/sqlite-tables.js';
 import { tarMembers } from './sniffing/tar-members.js';
 import { zipMembers } from './sniffing/zip-members.js';
@@ -16,7 +16,7 @@ const COMPRESSION_EXTENSIONS = { gzip: 'gz', bzip2: 'bz2', xz: 'xz', zip: 'zip' 
 export async function sniffFile(file: string): Promise<string> {
   const sample = await readSample(file);
   if (sample.packing === undefined) return sniffSample(sample);
-  const compressedType = sniffPacked(sample);
+  const compressedType = sniffCompressed(sample);
   if (compressedType !== undefined) return compressedType;
   const name = COMPRESSION_EXTENSIONS[sample.packing];
   if (sample.packing === 'zip' || sample.packing === 'xz') return name;
@@ -24,7 +24,7 @@ export async function sniffFile(file: string): Promise<string> {
   return DATATYPE_TABLE.some(({ extension }) => extension === inner) ? inner : name;
 }
 
-async function readSample(file: string): Promise<Sample> {
+async function readSample(file: string): Promise<FileSample> {
   const { bytes, truncated } = await readPrefix(file);
   const handle = await open(file, 'r');
   try {
@@ -32,14 +32,14 @@ async function readSample(file: string): Promise<Sample> {
     const tail = Buffer.alloc(Math.min(TAIL_BYTES, size));
     await handle.read(tail, 0, tail.length, size - tail.length);
     const outside = { bytes, truncated, size, tail };
-    if (isZip(bytes)) return new Sample({ ...outside, packing: 'zip', members: await zipMembers(file) });
-    const packing = compressionOf(bytes);
-    if (packing === undefined) return await addStructure(outside, windowOf(handle));
-    if (packing === 'xz') return new Sample({ ...outside, packing });
-    const inner = await readPackedPrefix(file, packing);
+    if (isZip(bytes)) return new FileSample({ ...outside, packing: 'zip', members: await zipMembers(file) });
+    const packing = detectCompression(bytes);
+    if (packing === undefined) return await addStructure(outside, createLimitedFileReader(handle));
+    if (packing === 'xz') return new FileSample({ ...outside, packing });
+    const inner = await readDecompressedPrefix(file, packing);
     // Decompression failed, so the magic bytes were a coincidence. Sniff the raw bytes.
-    if (inner === undefined) return new Sample(outside);
-    return await addStructure({ ...outside, ...inner, packing }, windowOver(inner.bytes));
+    if (inner === undefined) return new FileSample(outside);
+    return await addStructure({ ...outside, ...inner, packing }, createLimitedBufferReader(inner.bytes));
   } finally {
     await handle.close();
   }
@@ -50,14 +50,14 @@ function isZip(bytes: Buffer): boolean {
 }
 
 /** Builds a sample with the tar members, HDF5 tree or SQLite tables of the file. Corrupt structures are omitted. */
-async function addStructure(parts: SampleParts, window: Window): Promise<Sample> {
-  const sample = new Sample(parts);
-  if (sample.has(257, 'ustar')) return new Sample({ ...parts, members: await tarMembers(window) });
+async function addStructure(parts: FileSampleParts, window: LimitedFileReader): Promise<FileSample> {
+  const sample = new FileSample(parts);
+  if (sample.has(257, 'ustar')) return new FileSample({ ...parts, members: await tarMembers(window) });
   if (sample.has(0, '\x89HDF\r\n\x1a\n')) {
-    return new Sample({ ...parts, tree: await hdf5Tree(window).catch(() => undefined) });
+    return new FileSample({ ...parts, tree: await readHdf5Tree(window).catch(() => undefined) });
   }
   if (sample.has(0, 'SQLite format 3\0')) {
-    return new Sample({ ...parts, tables: await sqliteTables(window).catch(() => undefined) });
+    return new FileSample({ ...parts, tables: await sqliteTables(window).catch(() => undefined) });
   }
   return sample;
 }

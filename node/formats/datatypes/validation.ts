@@ -1,11 +1,11 @@
 /** Checks a whole file against its datatype, for the formats that Galaxy validates: FASTQ, VCF and BAM. */
 import { createReadStream } from 'node:fs';
-import type { Validation } from '../../../protocol/account/content.js';
-import { niceSize } from '../../../protocol/runtime/text/amounts.js';
-import { PackedDataError } from '../archives/packed-data-error.js';
-import { endsAsBgzf, unpack } from '../archives/unpack.js';
-import type { Kind } from './inspect.js';
-import { COMPRESSION_HEAD_BYTES, compressionOf, readPackedPrefix, readPrefix } from './prefix.js';
+import type { FileValidationResult } from '../../../protocol/account/content.js';
+import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
+import { decompressFile, hasBgzfEndMarker } from '../archives/decompress.js';
+import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
+import type { DatatypeLineage } from './inspect.js';
+import { COMPRESSION_HEAD_BYTES, detectCompression, readDecompressedPrefix, readPrefix } from './prefix.js';
 
 /** Maximum line length to validate, chosen to exceed the longest sequencing reads. */
 const LINE_CHARS_MAX = 16 * 1024 ** 2;
@@ -19,7 +19,11 @@ type LineCheck = (line?: string) => string | undefined;
 class TooLong extends Error {}
 
 /** Validates a file against its datatype. The state is `unknown` if `bytesMax` is reached without finding a problem. */
-export async function validateFile(file: string, { extension, lineage }: Kind, bytesMax: number): Promise<Validation> {
+export async function validateFile(
+  file: string,
+  { extension, lineage }: DatatypeLineage,
+  bytesMax: number,
+): Promise<FileValidationResult> {
   const isBam = extension === 'bam' || extension.endsWith('.bam');
   const isVcf = lineage.includes('vcf') || extension === 'vcf_bgzip';
   const check = lineage.includes('fastq') ? fastqCheck(lineage) : isVcf ? vcfCheck : undefined;
@@ -29,16 +33,16 @@ export async function validateFile(file: string, { extension, lineage }: Kind, b
     return { extension, state: fault ? 'invalid' : 'ok', message: fault ?? 'The content is valid for this datatype.' };
   } catch (error) {
     if (error instanceof TooLong) return { extension, state: 'unknown', message: error.message };
-    if (error instanceof PackedDataError)
+    if (error instanceof UnreadableArchiveError)
       return { extension, state: 'invalid', message: 'The compressed data is damaged or incomplete.' };
     throw error;
   }
 }
 
 async function textFault(file: string, check: LineCheck, bytesMax: number): Promise<string | undefined> {
-  const packing = compressionOf((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
+  const packing = detectCompression((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
   const chunks: AsyncIterable<Buffer> =
-    packing === 'gzip' || packing === 'bzip2' ? unpack(file, packing) : createReadStream(file);
+    packing === 'gzip' || packing === 'bzip2' ? decompressFile(file, packing) : createReadStream(file);
   let [rest, bytes, count] = ['', 0, 0];
   const faultOf = (line?: string) => {
     count += 1;
@@ -47,7 +51,7 @@ async function textFault(file: string, check: LineCheck, bytesMax: number): Prom
   };
   for await (const chunk of chunks) {
     if (bytes > bytesMax || rest.length > LINE_CHARS_MAX)
-      throw new TooLong(`Only the first ${niceSize(bytes)} were checked. No problems were found.`);
+      throw new TooLong(`Only the first ${formatGalaxySize(bytes)} were checked. No problems were found.`);
     bytes += chunk.length;
     const lines = chunk.toString('latin1').split('\n');
     lines[0] = rest + lines[0];
@@ -91,11 +95,11 @@ const vcfCheck: LineCheck = (line) =>
   line && !line.startsWith('#') && line.split('\t', 8).length < 8 ? 'has fewer than 8 columns' : undefined;
 
 async function bamFault(file: string, extension: string): Promise<string | undefined> {
-  const header = (await readPackedPrefix(file, 'gzip', BAM_PREFIX_BYTES).catch(() => undefined))?.bytes.toString(
+  const header = (await readDecompressedPrefix(file, 'gzip', BAM_PREFIX_BYTES).catch(() => undefined))?.bytes.toString(
     'latin1',
   );
   if (!header?.startsWith('BAM\u0001')) return 'This is not a BAM file.';
-  if (!(await endsAsBgzf(file))) return 'The end of the BAM file is missing.';
+  if (!(await hasBgzfEndMarker(file))) return 'The end of the BAM file is missing.';
   const wanted = { bam: 'coordinate', 'qname_sorted.bam': 'queryname' }[extension];
   const order = /\tSO:(coordinate|queryname|unsorted)/.exec(header)?.[1];
   return wanted && order && order !== wanted

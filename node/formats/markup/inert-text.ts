@@ -21,14 +21,14 @@ function isActive(text: string): boolean {
 }
 
 /** Escapes text for a response if it contains active markup, so that it cannot run scripts when rendered as HTML. */
-export function inertText(text: string): string;
-export function inertText(text: string | null): string | null;
-export function inertText(text: string | null): string | null {
+export function escapeActiveMarkup(text: string): string;
+export function escapeActiveMarkup(text: string | null): string | null;
+export function escapeActiveMarkup(text: string | null): string | null {
   return text !== null && isActive(text) ? text.replaceAll('&', '&amp;').replaceAll('<', '&lt;') : text;
 }
 
-/** The inverse of `inertText`, for requests: an edit form sends back what it received, and must not change what is stored. */
-export function originalText(text: string): string {
+/** The inverse of `escapeActiveMarkup`, for requests: an edit form sends back what it received, and must not change what is stored. */
+export function unescapeActiveMarkup(text: string): string {
   const original = text.replaceAll('&lt;', '<').replaceAll('&amp;', '&');
-  return inertText(original) === text ? original : text;
+  return escapeActiveMarkup(original) === text ? original : text;
 }

@@ -1,12 +1,12 @@
 /** Renders Markdown tool help as HTML with markdown-it. Raw HTML, images and unsafe links are disabled. */
 import MarkdownIt from 'markdown-it';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { safeAddress } from './html.js';
+import { getSafeLinkUrl } from './html.js';
 
 const markdown = new MarkdownIt('default', { html: false, linkify: true, typographer: false });
 
 // Applies to both explicit links and automatically detected URLs.
-markdown.validateLink = (address) => safeAddress(address) !== undefined;
+markdown.validateLink = (address) => getSafeLinkUrl(address) !== undefined;
 // Render images as text: a wrapper's image folder is not served, and a remote image would reveal the reader to another
 // site.
 markdown.renderer.rules.image = (tokens, index) => {
@@ -23,6 +23,6 @@ markdown.renderer.rules.fence = (tokens, index) =>
 markdown.renderer.rules.th_open = () => '<th>';
 markdown.renderer.rules.td_open = () => '<td>';
 
-export function markdownHtml(text: string): string {
+export function renderMarkdownToHtml(text: string): string {
   return markdown.render(text);
 }

@@ -3,17 +3,31 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { type Element, type Inputs, impossible, type Made, sortedBy, tagsIn } from './elements.js';
-import { applyRules, type Row, RULES_MAX, type RuleSet, ruleSet, type Source } from './rule-set.js';
+import {
+  invalidOperationError,
+  type OperationElement,
+  type OperationInputs,
+  type OperationResult,
+  parseTagCells,
+  sortedBy,
+} from './elements.js';
+import {
+  applyRules,
+  RULES_MAX,
+  type RuleRowSource,
+  type RuleSet,
+  type RuleTableRow,
+  ruleSetSchema,
+} from './rule-set.js';
 
-interface DatasetSource extends Source {
+interface DatasetSource extends RuleRowSource {
   dataset: DatasetRecord;
 }
 
-type Group = Map<string, Element | Group>;
+type Group = Map<string, OperationElement | Group>;
 
 const FORWARD = new Set(['f', '1', 'r1', 'forward']);
 const REVERSE = new Set(['r', '2', 'r2', 'reverse']);
@@ -24,50 +38,50 @@ const PAIR_RANKS = ['paired', 'paired_or_unpaired'];
  * Parses and validates a rule set.
  * @throws `operations/impossible`
  */
-export function readRules(value: JsonValue): RuleSet {
+export function parseRuleSet(value: JsonValue): RuleSet {
   const given = typeof value === 'string' ? parseRulesJson(value) : value;
-  const { data, problem } = check(ruleSet, given);
+  const { data, problem } = validateWithSchema(ruleSetSchema, given);
   if (problem === undefined) return data;
   const rules = isObject(given) && Array.isArray(given.rules) ? given.rules : [];
-  throw impossible((ruleProblem(rules) ?? sentenceOf(problem, 'the rules')).replace(/\.$/, ''));
+  throw invalidOperationError((ruleProblem(rules) ?? formatSchemaProblem(problem, 'the rules')).replace(/\.$/, ''));
 }
 
 /** Describes the first invalid rule by its number and type, as the Rule Builder lists them. */
 function ruleProblem(rules: readonly JsonValue[]): string | undefined {
-  const schema = ruleSet.shape.rules.element;
+  const schema = ruleSetSchema.shape.rules.element;
   for (const [index, rule] of rules.slice(0, RULES_MAX).entries()) {
-    const { problem } = check(schema, rule);
+    const { problem } = validateWithSchema(schema, rule);
     if (problem === undefined) continue;
     const type = isObject(rule) && typeof rule.type === 'string' ? rule.type.slice(0, 100) : 'without a type';
     const isKnown = schema.options.some(({ shape }) => shape.type.value === type);
-    return `rule ${index + 1} (${type}): ${isKnown ? sentenceOf(problem, 'it') : 'unknown rule type'}`;
+    return `rule ${index + 1} (${type}): ${isKnown ? formatSchemaProblem(problem, 'it') : 'unknown rule type'}`;
   }
   return undefined;
 }
 
 function parseRulesJson(text: string): JsonValue {
   const value = parseNestedJson(text, 'The JSON of the rules');
-  if (value === undefined) throw impossible('the rules are not valid JSON');
+  if (value === undefined) throw invalidOperationError('the rules are not valid JSON');
   return value as JsonValue;
 }
 
 /** Returns the collection type, such as `list:paired`, that the mapping's identifier columns produce. */
-export function typeFromRules({ mapping }: RuleSet): string {
+export function collectionTypeFromRules({ mapping }: RuleSet): string {
   const ranks = (columnsOf(mapping, 'list_identifiers') ?? []).map(() => 'list');
   const pairs = pairsOf(mapping);
   if (pairs) ranks.push(pairs.rank);
-  if (ranks.length === 0) throw impossible('the rules do not define a column for the list identifiers');
+  if (ranks.length === 0) throw invalidOperationError('the rules do not define a column for the list identifiers');
   return ranks.join(':');
 }
 
-export function reorganize(inputs: Inputs): Made {
-  const rules = readRules(inputs.value('rules'));
+export function applyRulesToCollection(inputs: OperationInputs): OperationResult {
+  const rules = parseRuleSet(inputs.value('rules'));
   const { mapping } = rules;
   const pairs = pairsOf(mapping);
   const identifierColumns = [...(columnsOf(mapping, 'list_identifiers') ?? []), ...(pairs ? [pairs.column] : [])];
-  typeFromRules(rules);
+  collectionTypeFromRules(rules);
   const root: Group = new Map();
-  const budget = new Budget('rules', 'The result of the rules');
+  const budget = new InputBudget('rules', 'The result of the rules');
   for (const row of applyRules(rules, sourcesOf(inputs.elements('input')))) {
     const names = identifierColumns.map((at) => cellOf(row, at));
     const last = pairs ? parsePairIndicator(names.pop() ?? '', pairs.rank) : (names.pop() ?? '');
@@ -80,7 +94,7 @@ export function reorganize(inputs: Inputs): Made {
       group = inner;
     }
     if (group.has(last))
-      throw impossible(`two datasets would have the same identifier "${[...names, last].join('", "')}"`);
+      throw invalidOperationError(`two datasets would have the same identifier "${[...names, last].join('", "')}"`);
     const tags = tagsOf(row, mapping, budget);
     for (const text of [...names, last]) budget.spend('characters', text.length);
     group.set(last, { identifier: last, dataset: row.source.dataset, tags });
@@ -97,11 +111,12 @@ function pairsOf(mapping: RuleSet['mapping']): { rank: string; column: number } 
   const [rank, other] = PAIR_RANKS.filter((one) => columnsOf(mapping, `${one}_identifier`));
   if (rank === undefined) return undefined;
   const [column] = columnsOf(mapping, `${rank}_identifier`) ?? [];
-  if (column === undefined || other) throw impossible('the mapping must name one column as the paired-end indicator');
+  if (column === undefined || other)
+    throw invalidOperationError('the mapping must name one column as the paired-end indicator');
   return { rank, column };
 }
 
-function sourcesOf(elements: readonly Element[], above?: Omit<Source, 'tags'>): DatasetSource[] {
+function sourcesOf(elements: readonly OperationElement[], above?: Omit<RuleRowSource, 'tags'>): DatasetSource[] {
   return elements.flatMap((one, index) => {
     const here = {
       identifiers: [...(above?.identifiers ?? []), one.identifier],
@@ -113,9 +128,10 @@ function sourcesOf(elements: readonly Element[], above?: Omit<Source, 'tags'>): 
   });
 }
 
-function cellOf({ cells }: Row<unknown>, at: number): string {
+function cellOf({ cells }: RuleTableRow<unknown>, at: number): string {
   const cell = cells[at];
-  if (cell === undefined) throw impossible(`the mapping uses column ${at + 1}, but the table has only ${cells.length}`);
+  if (cell === undefined)
+    throw invalidOperationError(`the mapping uses column ${at + 1}, but the table has only ${cells.length}`);
   return cell;
 }
 
@@ -124,29 +140,31 @@ function parsePairIndicator(written: string, rank: string): string {
   if (FORWARD.has(side)) return 'forward';
   if (REVERSE.has(side)) return 'reverse';
   if (UNPAIRED.has(side) && rank !== 'paired') return 'unpaired';
-  throw impossible(`"${written}" is not a valid paired-end indicator: use F, R, 1, 2, R1, R2, forward or reverse`);
+  throw invalidOperationError(
+    `"${written}" is not a valid paired-end indicator: use F, R, 1, 2, R1, R2, forward or reverse`,
+  );
 }
 
 /** As in Galaxy, a copy has only the tags that the mapping gives it, and none of the original's. */
-function tagsOf(row: Row<DatasetSource>, mapping: RuleSet['mapping'], budget: Budget): string[] {
+function tagsOf(row: RuleTableRow<DatasetSource>, mapping: RuleSet['mapping'], budget: InputBudget): string[] {
   const cells = (type: string) => (columnsOf(mapping, type) ?? []).flatMap((at) => cellOf(row, at) || []);
   const written = [...cells('group_tags').map((cell) => `group:${cell}`), ...cells('tags')];
   for (const { length } of written) budget.spend('characters', length);
-  const tags = tagsIn(written);
+  const tags = parseTagCells(written);
   budget.spend('operations', tags.length);
   return tags;
 }
 
-function elementsOf(group: Group, pairRank: string | undefined, name = 'the result'): Element[] {
+function elementsOf(group: Group, pairRank: string | undefined, name = 'the result'): OperationElement[] {
   const elements = Array.from(
     group,
-    ([identifier, one]): Element =>
+    ([identifier, one]): OperationElement =>
       one instanceof Map ? { identifier, elements: elementsOf(one, pairRank, `"${identifier}"`) } : one,
   );
   const [first] = elements;
   if (pairRank === undefined || first === undefined || 'elements' in first) return elements;
   if (pairRank !== 'paired' && elements.length === 1) return [{ ...first, identifier: 'unpaired' }];
-  if (group.has('unpaired')) throw impossible(`${name} would have both paired and unpaired datasets`);
+  if (group.has('unpaired')) throw invalidOperationError(`${name} would have both paired and unpaired datasets`);
   // The forward dataset comes first, whatever the order of the rows.
   return sortedBy(elements, ({ identifier }) => identifier);
 }

@@ -4,15 +4,15 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type CollectionRecord,
-  contentOf,
   type DatasetRecord,
+  getDatasetContent,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { Budget, INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
-import { NESTING_MAX, placesIn } from '../../data/collections/places.js';
+import { INPUT_LIMITS, InputBudget } from '../../../protocol/runtime/input/limits.js';
 import type { SheetCell } from '../../data/collections/sample-sheet-columns.js';
-import { tagText } from '../../data/datasets/tag-text.js';
-import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
+import { COLLECTION_NESTING_MAX, listCollectionSlots } from '../../data/collections/traversal.js';
+import { normalizeTag } from '../../data/datasets/tag-text.js';
+import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { operationErrors } from './errors.js';
 
 const IDENTIFIER_CHARS_MAX = 1024;
@@ -25,34 +25,34 @@ interface ElementBase {
   row?: SheetCell[] | undefined;
 }
 
-export interface Leaf extends ElementBase {
+export interface OperationLeafElement extends ElementBase {
   dataset: DatasetRecord;
   /** Tags that replace the dataset's own tags. */
   tags?: readonly string[];
 }
 
-export type Element = Leaf | (ElementBase & { elements: readonly Element[] });
+export type OperationElement = OperationLeafElement | (ElementBase & { elements: readonly OperationElement[] });
 
 /** The collections and datasets that an operation produces, by output name. */
-export interface Made {
-  collections?: Record<string, readonly Element[]>;
+export interface OperationResult {
+  collections?: Record<string, readonly OperationElement[]>;
   datasets?: Record<string, { dataset: DatasetRecord; name?: string }>;
 }
 
-export type Asking = Pick<JobRecord, 'params' | 'inputs'>;
+export type OperationRequest = Pick<JobRecord, 'params' | 'inputs'>;
 
 /** Gives a collection operation access to its job's parameters, datasets and collections. */
-export class Inputs {
+export class OperationInputs {
   constructor(
     private readonly view: AccountView,
-    private readonly job: Asking,
+    private readonly job: OperationRequest,
     private readonly texts: ReadonlyMap<string, string>,
   ) {}
 
   /** Returns the elements of the collection passed as the parameter `path`, such as `inputs_0|input`. */
-  elements(path: string): readonly Element[] {
+  elements(path: string): readonly OperationElement[] {
     const record = this.collection(path);
-    if (record === undefined) throw impossible(`no collection was selected for the input "${path}"`);
+    if (record === undefined) throw invalidOperationError(`no collection was selected for the input "${path}"`);
     return this.readElements(record, 0);
   }
 
@@ -72,19 +72,19 @@ export class Inputs {
    */
   needed(path: string): DatasetRecord {
     const found = this.dataset(path);
-    if (found === undefined) throw impossible(`no dataset was selected for the input "${path}"`);
+    if (found === undefined) throw invalidOperationError(`no dataset was selected for the input "${path}"`);
     return found;
   }
 
   /** Returns the input dataset's element identifier if it came from a collection, or else its name. */
   identifier(path: string): string {
-    const read = readReferences(this.value(...path.split('|')));
+    const read = parseDataReferences(this.value(...path.split('|')));
     const [reference] = 'references' in read ? read.references : [];
     return reference?.elementIdentifier ?? this.needed(path).name;
   }
 
   content(dataset: DatasetRecord) {
-    return contentOf(this.view, dataset);
+    return getDatasetContent(this.view, dataset);
   }
 
   /** Returns the parameter value at a path of names. A repeat block is addressed by an index suffix (`inputs_0`). */
@@ -113,7 +113,7 @@ export class Inputs {
   /** Returns the trimmed lines of an input dataset that is listed in the operation's `files`. */
   lines(path: string): string[] {
     const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, INPUT_LIMITS.rules.max.lines + 1);
-    new Budget('rules', 'The file').check('lines', lines.length);
+    new InputBudget('rules', 'The file').check('lines', lines.length);
     if (lines.at(-1) === '') lines.pop();
     return lines.map((line) => line.trim());
   }
@@ -122,37 +122,38 @@ export class Inputs {
     return this.texts.get(id) ?? '';
   }
 
-  private readElements(record: CollectionRecord, depth: number): Element[] {
-    return placesIn(this.view, record).map(({ identifier, dataset, collection }): Element => {
+  private readElements(record: CollectionRecord, depth: number): OperationElement[] {
+    return listCollectionSlots(this.view, record).map(({ identifier, dataset, collection }): OperationElement => {
       const row = record.sheet?.rows[identifier];
       if (dataset) return { identifier, row, dataset };
-      if (collection && depth < NESTING_MAX)
+      if (collection && depth < COLLECTION_NESTING_MAX)
         return { identifier, row, elements: this.readElements(collection, depth + 1) };
-      throw impossible(`the element "${identifier}" is missing`);
+      throw invalidOperationError(`the element "${identifier}" is missing`);
     });
   }
 }
 
-export function impossible(reason: string) {
+export function invalidOperationError(reason: string) {
   return operationErrors('impossible', { reason });
 }
 
 /** Returns the datasets at all nesting levels, in order. */
-export function leaves(elements: readonly Element[]): DatasetRecord[] {
-  return elements.flatMap((one) => ('dataset' in one ? [one.dataset] : leaves(one.elements)));
+export function collectLeafDatasets(elements: readonly OperationElement[]): DatasetRecord[] {
+  return elements.flatMap((one) => ('dataset' in one ? [one.dataset] : collectLeafDatasets(one.elements)));
 }
 
 /** @throws `operations/impossible` if an element identifier is empty, too long, or not unique in its list */
-export function checkIdentifiers(elements: readonly Element[]): void {
+export function checkIdentifiers(elements: readonly OperationElement[]): void {
   const seen = new Set<string>();
   for (const one of elements) {
-    if (one.identifier.trim() === '') throw impossible('an element would have no identifier');
+    if (one.identifier.trim() === '') throw invalidOperationError('an element would have no identifier');
     if (one.identifier.length > IDENTIFIER_CHARS_MAX) {
-      throw impossible(
+      throw invalidOperationError(
         `the identifier "${one.identifier.slice(0, 40)}…" has more than ${IDENTIFIER_CHARS_MAX} characters`,
       );
     }
-    if (seen.has(one.identifier)) throw impossible(`two elements would have the identifier "${one.identifier}"`);
+    if (seen.has(one.identifier))
+      throw invalidOperationError(`two elements would have the identifier "${one.identifier}"`);
     seen.add(one.identifier);
     if ('elements' in one) checkIdentifiers(one.elements);
   }
@@ -171,21 +172,21 @@ export function sortedBy<T>(items: readonly T[], keyOf: (item: T) => string | nu
  * Parses tags from table cells, splitting at commas and semicolons as Galaxy does.
  * @throws `operations/impossible`
  */
-export function tagsIn(cells: readonly string[]): string[] {
+export function parseTagCells(cells: readonly string[]): string[] {
   const written = new Set(cells.flatMap((cell) => cell.match(/[^,;]+/g) ?? []));
-  if (written.size > TAGS_MAX) throw impossible(`a dataset would have more than ${TAGS_MAX} tags`);
-  const tags = new Set(Array.from(written, (tag) => tagText(tag).slice(0, TAG_CHARS_MAX)));
+  if (written.size > TAGS_MAX) throw invalidOperationError(`a dataset would have more than ${TAGS_MAX} tags`);
+  const tags = new Set(Array.from(written, (tag) => normalizeTag(tag).slice(0, TAG_CHARS_MAX)));
   tags.delete('');
   // Galaxy lists tags in the order of their displayed form.
   return sortedBy([...tags], (tag) => tag.replace(/^name:/, '#'));
 }
 
 /** Renames elements, and also the references to them in the `element_identifier` columns of their sample sheet. */
-export function renamed(
-  inputs: Inputs,
+export function renameElements(
+  inputs: OperationInputs,
   path: string,
   nameOf: (identifier: string, index: number) => string,
-): Element[] {
+): OperationElement[] {
   const elements = inputs.elements(path);
   const columns = inputs.collection(path)?.sheet?.columns ?? [];
   const names = new Map<SheetCell, string>(

@@ -1,13 +1,20 @@
 /** Collection operations that filter, relabel or tag elements according to a text file. */
-import { type Element, type Inputs, impossible, type Made, renamed, tagsIn } from './elements.js';
+import {
+  invalidOperationError,
+  type OperationElement,
+  type OperationInputs,
+  type OperationResult,
+  parseTagCells,
+  renameElements,
+} from './elements.js';
 
 const IDENTIFIER = /^[\p{L}\p{N}_\- .,]+$/u;
 
-export function filterFromFile(inputs: Inputs): Made {
+export function filterFromFile(inputs: OperationInputs): OperationResult {
   const named = new Set(inputs.lines('how|filter_source'));
   const keepsNamed = inputs.text('how', 'how_filter') !== 'remove_if_present';
   const elements = inputs.elements('input');
-  const keeps = ({ identifier }: Element) => named.has(identifier) === keepsNamed;
+  const keeps = ({ identifier }: OperationElement) => named.has(identifier) === keepsNamed;
   return {
     collections: {
       output_filtered: elements.filter(keeps),
@@ -16,13 +23,13 @@ export function filterFromFile(inputs: Inputs): Made {
   };
 }
 
-export function relabel(inputs: Inputs): Made {
+export function relabelFromFile(inputs: OperationInputs): OperationResult {
   const how = inputs.text('how', 'how_select');
   const isStrict = inputs.value('how', 'strict') === true || inputs.text('how', 'strict') === 'true';
   const elements = inputs.elements('input');
   const lines = inputs.lines('how|labels');
   if (isStrict && lines.length !== elements.length) {
-    throw impossible(
+    throw invalidOperationError(
       `the number of lines in the file (${lines.length}) differs from the number of elements (${elements.length})`,
     );
   }
@@ -30,16 +37,16 @@ export function relabel(inputs: Inputs): Made {
     how === 'txt' ? labelsByPosition(lines, elements) : labelsByIdentifier(inputs, lines, elements, isStrict);
   for (const label of labels) {
     if (!IDENTIFIER.test(label))
-      throw impossible(
+      throw invalidOperationError(
         `"${label}" is not a valid identifier, which may contain only letters, digits, spaces and the characters - _ . ,`,
       );
   }
-  return { collections: { output: renamed(inputs, 'input', (_, index) => labels[index] ?? '') } };
+  return { collections: { output: renameElements(inputs, 'input', (_, index) => labels[index] ?? '') } };
 }
 
-function labelsByPosition(lines: readonly string[], elements: readonly Element[]): string[] {
+function labelsByPosition(lines: readonly string[], elements: readonly OperationElement[]): string[] {
   if (lines.length < elements.length) {
-    throw impossible(
+    throw invalidOperationError(
       `the file has fewer lines (${lines.length}) than the collection has elements (${elements.length})`,
     );
   }
@@ -47,9 +54,9 @@ function labelsByPosition(lines: readonly string[], elements: readonly Element[]
 }
 
 function labelsByIdentifier(
-  inputs: Inputs,
+  inputs: OperationInputs,
   lines: readonly string[],
-  elements: readonly Element[],
+  elements: readonly OperationElement[],
   isStrict: boolean,
 ): string[] {
   const isExtended = inputs.text('how', 'how_select') === 'tabular_extended';
@@ -60,13 +67,14 @@ function labelsByIdentifier(
     const cells = line.split('\t');
     const [old, label] = [cells[from], cells[to]];
     if (old === undefined || label === undefined || (!isExtended && cells.length !== 2)) {
-      throw impossible(`line ${index + 1} of the file has the wrong number of columns (${cells.length})`);
+      throw invalidOperationError(`line ${index + 1} of the file has the wrong number of columns (${cells.length})`);
     }
     labels.set(old, label);
   }
   return elements.map(({ identifier }) => {
     const label = labels.get(identifier) ?? (isStrict ? undefined : identifier);
-    if (label === undefined) throw impossible(`the file has no new identifier for the element "${identifier}"`);
+    if (label === undefined)
+      throw invalidOperationError(`the file has no new identifier for the element "${identifier}"`);
     return label.trim();
   });
 }
@@ -74,7 +82,7 @@ function labelsByIdentifier(
 /**
  * Tags elements from a file. The first column is an element identifier (also within pairs), and the others are tags.
  */
-export function tagFromFile(inputs: Inputs): Made {
+export function tagFromFile(inputs: OperationInputs): OperationResult {
   const how = inputs.text('how');
   const tags = new Map(
     inputs.lines('tags').map((line) => {
@@ -82,14 +90,14 @@ export function tagFromFile(inputs: Inputs): Made {
       return [name, given];
     }),
   );
-  const tagged = (one: Element): Element => {
+  const tagged = (one: OperationElement): OperationElement => {
     if ('elements' in one) return { ...one, elements: one.elements.map(tagged) };
-    const [own, given] = [one.dataset.tags ?? [], tagsIn(tags.get(one.identifier) ?? [])];
+    const [own, given] = [one.dataset.tags ?? [], parseTagCells(tags.get(one.identifier) ?? [])];
     if (given.length === 0) return one;
     if (how === 'set') return { ...one, tags: given };
     return {
       ...one,
-      tags: how === 'remove' ? own.filter((tag) => !given.includes(tag)) : tagsIn([...own, ...given]),
+      tags: how === 'remove' ? own.filter((tag) => !given.includes(tag)) : parseTagCells([...own, ...given]),
     };
   };
   return { collections: { output: inputs.elements('input').map(tagged) } };

@@ -4,31 +4,40 @@
  * This file lists the operations by tool id. Each is a small function from inputs to outputs; readiness checks and
  * writing to the account log are shared.
  */
-import { type MainFile, mainFile } from '../../../protocol/account/entries.js';
+import { type DatasetPrimaryFile, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { contentOf } from '../../../protocol/account/records.js';
-import type { OperationId } from '../../toolbox/operation-ids.js';
-import { reorganize } from './apply-rules.js';
-import type { Inputs, Made } from './elements.js';
-import { filterFromFile, relabel, tagFromFile } from './from-file.js';
+import { getDatasetContent } from '../../../protocol/account/records.js';
+import type { CollectionOperationId } from '../../toolbox/operation-ids.js';
+import { applyRulesToCollection } from './apply-rules.js';
+import type { OperationInputs, OperationResult } from './elements.js';
+import { filterFromFile, relabelFromFile, tagFromFile } from './from-file.js';
 import {
-  buildList,
-  convertSheet,
-  crossFlat,
-  crossNested,
-  duplicate,
-  extract,
-  flatten,
-  merge,
-  nest,
-  splitPaired,
-  unzip,
-  zip,
+  buildListCollection,
+  convertSampleSheet,
+  duplicateToCollection,
+  extractDataset,
+  flatCrossProduct,
+  flattenCollection,
+  mergeCollections,
+  nestCollection,
+  nestedCrossProduct,
+  splitPairedAndUnpaired,
+  unzipPair,
+  zipIntoPair,
 } from './reshape.js';
-import { filter, filterNull, harmonize, isNotEmpty, isOk, mayHoldNothing, NULL_BYTES_MAX, sort } from './select.js';
+import {
+  createFilterOperation,
+  filterNull,
+  harmonizeCollections,
+  isNonEmptyDataset,
+  isSuccessfulDataset,
+  mayBeEmptyCompressedFile,
+  NULL_DATASET_BYTES_MAX,
+  sortCollection,
+} from './select.js';
 
-export interface Operation {
-  make(inputs: Inputs): Made;
+export interface CollectionOperation {
+  make(inputs: OperationInputs): OperationResult;
   /**
    * What the operation requires of its input datasets:
    * - `places`: only their positions, so it can run while they are still being computed.
@@ -38,61 +47,65 @@ export interface Operation {
    */
   needs: 'places' | 'ends' | 'ends-or-pause' | 'success';
   /** The output whose datasets are replaced by nulls, if these inputs call for one. */
-  nullOutput?(inputs: Inputs): string | undefined;
+  nullOutput?(inputs: OperationInputs): string | undefined;
   /** Parameters whose files the operation reads. These datasets must have succeeded. */
   files?: readonly string[];
   /** Whether the operation needs to read the content of this element. */
   looksInto?(dataset: DatasetRecord, size: number): boolean;
 }
 
-const OPERATIONS: Record<OperationId, Operation> = {
-  __ZIP_COLLECTION__: { make: zip, needs: 'places' },
+const OPERATIONS: Record<CollectionOperationId, CollectionOperation> = {
+  __ZIP_COLLECTION__: { make: zipIntoPair, needs: 'places' },
   // A plain dataset output gets its content from the job's outcome, so the inputs must have finished.
-  __UNZIP_COLLECTION__: { make: unzip, needs: 'ends' },
-  __EXTRACT_DATASET__: { make: extract, needs: 'ends' },
-  __FLATTEN__: { make: flatten, needs: 'places' },
-  __MERGE_COLLECTION__: { make: merge, needs: 'places' },
-  __BUILD_LIST__: { make: buildList, needs: 'places' },
-  __DUPLICATE_FILE_TO_COLLECTION__: { make: duplicate, needs: 'places' },
-  __CROSS_PRODUCT_FLAT__: { make: crossFlat, needs: 'places' },
-  __CROSS_PRODUCT_NESTED__: { make: crossNested, needs: 'places' },
-  __SPLIT_PAIRED_AND_UNPAIRED__: { make: splitPaired, needs: 'places' },
+  __UNZIP_COLLECTION__: { make: unzipPair, needs: 'ends' },
+  __EXTRACT_DATASET__: { make: extractDataset, needs: 'ends' },
+  __FLATTEN__: { make: flattenCollection, needs: 'places' },
+  __MERGE_COLLECTION__: { make: mergeCollections, needs: 'places' },
+  __BUILD_LIST__: { make: buildListCollection, needs: 'places' },
+  __DUPLICATE_FILE_TO_COLLECTION__: { make: duplicateToCollection, needs: 'places' },
+  __CROSS_PRODUCT_FLAT__: { make: flatCrossProduct, needs: 'places' },
+  __CROSS_PRODUCT_NESTED__: { make: nestedCrossProduct, needs: 'places' },
+  __SPLIT_PAIRED_AND_UNPAIRED__: { make: splitPairedAndUnpaired, needs: 'places' },
   __HARMONIZELISTS__: {
-    make: harmonize,
+    make: harmonizeCollections,
     needs: 'places',
     nullOutput: (inputs) => (inputs.collection('input2') ? undefined : 'output2'),
   },
-  __SORTLIST__: { make: sort, needs: 'places', files: ['sort_type|sort_file'] },
-  __FILTER_FAILED_DATASETS__: { make: filter(isOk), needs: 'ends' },
-  __KEEP_SUCCESS_DATASETS__: { make: filter(isOk), needs: 'ends-or-pause' },
-  __FILTER_EMPTY_DATASETS__: { make: filter(isNotEmpty), needs: 'ends', looksInto: mayHoldNothing },
+  __SORTLIST__: { make: sortCollection, needs: 'places', files: ['sort_type|sort_file'] },
+  __FILTER_FAILED_DATASETS__: { make: createFilterOperation(isSuccessfulDataset), needs: 'ends' },
+  __KEEP_SUCCESS_DATASETS__: { make: createFilterOperation(isSuccessfulDataset), needs: 'ends-or-pause' },
+  __FILTER_EMPTY_DATASETS__: {
+    make: createFilterOperation(isNonEmptyDataset),
+    needs: 'ends',
+    looksInto: mayBeEmptyCompressedFile,
+  },
   __FILTER_NULL__: {
     make: filterNull,
     needs: 'ends',
-    looksInto: ({ extension }, size) => extension === 'expression.json' && size <= NULL_BYTES_MAX,
+    looksInto: ({ extension }, size) => extension === 'expression.json' && size <= NULL_DATASET_BYTES_MAX,
   },
   __FILTER_FROM_FILE__: { make: filterFromFile, needs: 'places', files: ['how|filter_source'] },
-  __RELABEL_FROM_FILE__: { make: relabel, needs: 'places', files: ['how|labels'] },
+  __RELABEL_FROM_FILE__: { make: relabelFromFile, needs: 'places', files: ['how|labels'] },
   __TAG_FROM_FILE__: { make: tagFromFile, needs: 'places', files: ['tags'] },
-  __APPLY_RULES__: { make: reorganize, needs: 'success' },
-  __NEST__: { make: nest, needs: 'places' },
-  __CONVERT_SAMPLE_SHEET__: { make: convertSheet, needs: 'places' },
+  __APPLY_RULES__: { make: applyRulesToCollection, needs: 'success' },
+  __NEST__: { make: nestCollection, needs: 'places' },
+  __CONVERT_SAMPLE_SHEET__: { make: convertSampleSheet, needs: 'places' },
 };
 
-export function operationOf(tool: string): Operation | undefined {
-  return Object.hasOwn(OPERATIONS, tool) ? OPERATIONS[tool as OperationId] : undefined;
+export function findCollectionOperation(tool: string): CollectionOperation | undefined {
+  return Object.hasOwn(OPERATIONS, tool) ? OPERATIONS[tool as CollectionOperationId] : undefined;
 }
 
 /** Returns the input datasets whose content the operation reads, each with its main file. */
-export function filesRead(
-  operation: Operation,
+export function getOperationInputFiles(
+  operation: CollectionOperation,
   view: AccountView,
   inputs: Readonly<Record<string, readonly { kind: 'dataset' | 'collection'; id: string }[]>>,
   datasets: readonly DatasetRecord[],
-): { dataset: DatasetRecord; file: MainFile }[] {
+): { dataset: DatasetRecord; file: DatasetPrimaryFile }[] {
   const named = new Set((operation.files ?? []).flatMap((path) => (inputs[path] ?? []).map(({ id }) => id)));
   return datasets.flatMap((dataset) => {
-    const file = mainFile(contentOf(view, dataset));
+    const file = getPrimaryFile(getDatasetContent(view, dataset));
     if (file === undefined || file.size === 0) return [];
     if (!named.has(dataset.id) && !operation.looksInto?.(dataset, file.size)) return [];
     return [{ dataset, file }];

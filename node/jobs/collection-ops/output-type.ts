@@ -1,7 +1,7 @@
 /** Determines the type of an operation's output collection, which must be known when the job is submitted. */
 import type { ExpandedJob, Tool, ToolCollection, ToolContext } from '../../toolbox/tool.js';
 import type { SubmittedCollection } from '../job.js';
-import { readRules, typeFromRules } from './apply-rules.js';
+import { collectionTypeFromRules, parseRuleSet } from './apply-rules.js';
 
 type OutputType = Partial<Pick<SubmittedCollection, 'collectionType' | 'sheet'>>;
 
@@ -14,7 +14,7 @@ export function operationOutputType(tool: Tool, output: string, job: ExpandedJob
   const source = given(tool.outputs.find(({ name }) => name === output)?.typeSource);
   switch (tool.id) {
     case '__APPLY_RULES__':
-      return { collectionType: typeFromRules(readRules(job.state.rules ?? null)) };
+      return { collectionType: collectionTypeFromRules(parseRuleSet(job.state.rules ?? null)) };
     case '__NEST__':
       return { collectionType: given('input')?.collectionType === 'list:paired' ? 'list:list:paired' : 'list:list' };
     case '__CONVERT_SAMPLE_SHEET__':

@@ -1,17 +1,17 @@
 /** Decides whether a collection operation can run now, or which inputs it must wait for. */
-import { mainFile } from '../../../protocol/account/entries.js';
+import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import {
   type AccountView,
-  contentOf,
   type DatasetRecord,
-  hidOf,
+  getDatasetContent,
+  getHistoryItemNumber,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { inputDatasets, type Readiness, unfilledCollections } from '../dispatch/readiness.js';
-import { filesRead, type Operation } from './operations.js';
-import { newDatatypes } from './step-effects.js';
+import { checkCollectionsPopulated, type InputReadiness, listJobInputDatasets } from '../dispatch/readiness.js';
+import { type CollectionOperation, getOperationInputFiles } from './operations.js';
+import { getDatatypeOverrides } from './step-effects.js';
 
-export interface OperationFacts {
+export interface OperationReadinessContext {
   /** PeerId of this node. */
   peerId: string;
   hasBlob(blob: string): boolean;
@@ -20,27 +20,27 @@ export interface OperationFacts {
 
 /** Whether the job that produces the dataset has yet to finish. */
 function isPending(view: AccountView, dataset: DatasetRecord): boolean {
-  if (contentOf(view, dataset) !== undefined || dataset.job === undefined) return false;
+  if (getDatasetContent(view, dataset) !== undefined || dataset.job === undefined) return false;
   const job = view.get('job', dataset.job);
   return job === undefined || (job.outcome === undefined && !job.cancelled);
 }
 
-export function operationReadiness(
+export function checkOperationReadiness(
   view: AccountView,
   job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
-  operation: Operation,
-  { hasBlob, isPaused, peerId }: OperationFacts,
-): Readiness {
-  const found = inputDatasets(view, job);
+  operation: CollectionOperation,
+  { hasBlob, isPaused, peerId }: OperationReadinessContext,
+): InputReadiness {
+  const found = listJobInputDatasets(view, job);
   const unknown = found.find(({ dataset }) => dataset === undefined);
-  const unfilled = unfilledCollections(view, job);
+  const unfilled = checkCollectionsPopulated(view, job);
   if (unfilled) return unfilled;
   if (unknown) return { is: 'failed', reason: `An input of this job (${unknown.id}) does not exist.` };
   const datasets = found.flatMap(({ dataset }) => dataset ?? []);
   const purged = datasets.find((dataset) => dataset.purged);
-  if (purged) return { is: 'failed', reason: `Dataset ${hidOf(purged)} (${purged.name}) was purged.` };
+  if (purged) return { is: 'failed', reason: `Dataset ${getHistoryItemNumber(purged)} (${purged.name}) was purged.` };
   const files = new Set((operation.files ?? []).flatMap((path) => (job.inputs[path] ?? []).map(({ id }) => id)));
-  const datatypes = newDatatypes(job);
+  const datatypes = getDatatypeOverrides(job);
   const isRetyped = (dataset: DatasetRecord) => datatypes.some((extension) => extension !== dataset.extension);
   const awaited = datasets.filter((dataset) => {
     if (!isPending(view, dataset)) return false;
@@ -54,27 +54,30 @@ export function operationReadiness(
     const [first] = awaited;
     const more = awaited.length > 1 ? ` and ${awaited.length - 1} more` : '';
     const jobs = [...new Set(awaited.flatMap((dataset) => dataset.job ?? []))];
-    return { is: 'waiting', reason: `waiting for dataset ${first ? hidOf(first) : ''}${more}`, jobs };
+    return { is: 'waiting', reason: `waiting for dataset ${first ? getHistoryItemNumber(first) : ''}${more}`, jobs };
   }
   for (const dataset of datasets) {
-    const state = contentOf(view, dataset)?.state;
+    const state = getDatasetContent(view, dataset)?.state;
     if (files.has(dataset.id) && state !== 'ok' && state !== 'empty') {
-      return { is: 'failed', reason: `Dataset ${hidOf(dataset)} (${dataset.name}) cannot be read because it failed.` };
+      return {
+        is: 'failed',
+        reason: `Dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) cannot be read because it failed.`,
+      };
     }
     if (operation.needs === 'success' && (state === undefined || state === 'error')) {
-      const reason = `Dataset ${hidOf(dataset)} (${dataset.name}) failed. Remove it with "Filter failed datasets" first.`;
+      const reason = `Dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) failed. Remove it with "Filter failed datasets" first.`;
       return { is: 'failed', reason };
     }
   }
-  const read = filesRead(operation, view, job.inputs, datasets);
+  const read = getOperationInputFiles(operation, view, job.inputs, datasets);
   for (const { dataset, file } of read) {
     if (file.linked === undefined || file.linked.node === peerId) continue;
-    const reason = `Dataset ${hidOf(dataset)} (${dataset.name}) is a linked file that can only be read at ${file.linked.nodeName}.`;
+    const reason = `Dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) is a linked file that can only be read at ${file.linked.nodeName}.`;
     return { is: 'failed', reason };
   }
   const blobs = read.flatMap(({ file }) => (file.linked || hasBlob(file.id) ? [] : [file.id]));
   for (const dataset of datasets.filter(isRetyped)) {
-    const file = mainFile(contentOf(view, dataset));
+    const file = getPrimaryFile(getDatasetContent(view, dataset));
     if (file && !file.linked && !hasBlob(file.id)) blobs.push(file.id);
   }
   return blobs.length > 0

@@ -1,11 +1,17 @@
 /** Collection operations that restructure collections, such as zip, flatten and merge. */
-import { asList } from '../../toolbox/parameters/collection-type.js';
-import { type Element, type Inputs, impossible, type Made, renamed } from './elements.js';
+import { sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
+import {
+  invalidOperationError,
+  type OperationElement,
+  type OperationInputs,
+  type OperationResult,
+  renameElements,
+} from './elements.js';
 
 /** Maximum number of elements that a duplication or cross product may create. */
 const COPIES_MAX = 10_000;
 
-export function zip(inputs: Inputs): Made {
+export function zipIntoPair(inputs: OperationInputs): OperationResult {
   const output = (['forward', 'reverse'] as const).map((identifier) => ({
     identifier,
     dataset: inputs.needed(`input_${identifier}`),
@@ -13,19 +19,20 @@ export function zip(inputs: Inputs): Made {
   return { collections: { output } };
 }
 
-export function unzip(inputs: Inputs): Made {
+export function unzipPair(inputs: OperationInputs): OperationResult {
   const elements = inputs.elements('input');
   const named = (identifier: string) => {
     const found = elements.find((one) => one.identifier === identifier);
-    if (found === undefined || !('dataset' in found)) throw impossible(`the pair has no "${identifier}" dataset`);
+    if (found === undefined || !('dataset' in found))
+      throw invalidOperationError(`the pair has no "${identifier}" dataset`);
     return { dataset: found.dataset };
   };
   return { datasets: { forward: named('forward'), reverse: named('reverse') } };
 }
 
-export function flatten(inputs: Inputs): Made {
+export function flattenCollection(inputs: OperationInputs): OperationResult {
   const separator = inputs.text('join_identifier') || '_';
-  const flat = (elements: readonly Element[], above: string): Element[] =>
+  const flat = (elements: readonly OperationElement[], above: string): OperationElement[] =>
     elements.flatMap((one) => {
       const identifier = `${above}${one.identifier}`;
       return 'dataset' in one ? [{ ...one, identifier }] : flat(one.elements, `${identifier}${separator}`);
@@ -33,37 +40,37 @@ export function flatten(inputs: Inputs): Made {
   return { collections: { output: flat(inputs.elements('input'), '') } };
 }
 
-export function nest(inputs: Inputs): Made {
+export function nestCollection(inputs: OperationInputs): OperationResult {
   const output = inputs.elements('input').map((one) => ({ identifier: one.identifier, elements: [one] }));
   return { collections: { output } };
 }
 
 /** Converts a sample sheet to a list. Only the collection type changes (see output-type.ts). */
-export function convertSheet(inputs: Inputs): Made {
+export function convertSampleSheet(inputs: OperationInputs): OperationResult {
   return { collections: { output: inputs.elements('input') } };
 }
 
-export function merge(inputs: Inputs): Made {
+export function mergeCollections(inputs: OperationInputs): OperationResult {
   const rule = inputs.text('advanced', 'conflict', 'duplicate_options') || 'keep_first';
   const pattern = inputs.text('advanced', 'conflict', 'suffix_pattern');
   const paths = Array.from({ length: inputs.count('inputs') }, (_, index) => `inputs_${index}|input`);
   const lists = paths.map((path) => inputs.elements(path));
-  const types = paths.map((path) => asList(inputs.collection(path)?.collectionType ?? ''));
+  const types = paths.map((path) => sampleSheetToListType(inputs.collection(path)?.collectionType ?? ''));
   const fits = (type: string) =>
     type === types[0] || `${type}_or_unpaired` === types[0] || (type === 'paired' && types[0] === 'list');
   const other = types.find((type, index) => !fits(type) && lists[index]?.length);
-  if (other !== undefined) throw impossible(`a ${other} cannot be merged into a ${types[0]}`);
+  if (other !== undefined) throw invalidOperationError(`a ${other} cannot be merged into a ${types[0]}`);
   /** Identifier → the index of the first list that contains it, and the number of lists that do. */
   const names = new Map<string, { first: number; count: number }>();
   for (const [index, list] of lists.entries()) {
     for (const { identifier } of list) {
       const known = names.get(identifier);
       if (known && rule === 'fail')
-        throw impossible(`the identifier "${identifier}" occurs in more than one of the collections`);
+        throw invalidOperationError(`the identifier "${identifier}" occurs in more than one of the collections`);
       names.set(identifier, known ? { ...known, count: known.count + 1 } : { first: index, count: 1 });
     }
   }
-  const merged = new Map<string, Element>();
+  const merged = new Map<string, OperationElement>();
   for (const [index, path] of paths.entries()) {
     const suffixed = (identifier: string) => {
       const { first, count } = names.get(identifier) ?? { first: index, count: 1 };
@@ -72,15 +79,15 @@ export function merge(inputs: Inputs): Made {
         (count > 1 && (rule === 'suffix_conflict' || (rule === 'suffix_conflict_rest' && first !== index)));
       return hasSuffix ? identifier + pattern.replaceAll('#', String(index + 1)) : identifier;
     };
-    for (const element of renamed(inputs, path, suffixed)) {
+    for (const element of renameElements(inputs, path, suffixed)) {
       if (rule !== 'keep_first' || !merged.has(element.identifier)) merged.set(element.identifier, element);
     }
   }
   return { collections: { output: [...merged.values()] } };
 }
 
-export function buildList(inputs: Inputs): Made {
-  const output: Element[] = [];
+export function buildListCollection(inputs: OperationInputs): OperationResult {
+  const output: OperationElement[] = [];
   for (let index = 0; index < inputs.count('datasets'); index += 1) {
     const path = `datasets_${index}|input`;
     const dataset = inputs.dataset(path);
@@ -93,18 +100,21 @@ export function buildList(inputs: Inputs): Made {
   return { collections: { output } };
 }
 
-export function extract(inputs: Inputs): Made {
+export function extractDataset(inputs: OperationInputs): OperationResult {
   const elements = inputs.elements('input');
   const found = selectElement(inputs, elements);
   if (found === undefined) {
     const wanted = inputs.text('which', 'identifier') || inputs.text('which', 'index');
-    throw impossible(elements.length === 0 ? 'the collection is empty' : `the collection has no element "${wanted}"`);
+    throw invalidOperationError(
+      elements.length === 0 ? 'the collection is empty' : `the collection has no element "${wanted}"`,
+    );
   }
-  if (!('dataset' in found)) throw impossible(`the element "${found.identifier}" is a collection, not a dataset`);
+  if (!('dataset' in found))
+    throw invalidOperationError(`the element "${found.identifier}" is a collection, not a dataset`);
   return { datasets: { output: { dataset: found.dataset, name: found.identifier } } };
 }
 
-function selectElement(inputs: Inputs, elements: readonly Element[]): Element | undefined {
+function selectElement(inputs: OperationInputs, elements: readonly OperationElement[]): OperationElement | undefined {
   switch (inputs.text('which', 'which_dataset')) {
     case 'by_identifier': {
       const wanted = inputs.text('which', 'identifier');
@@ -117,11 +127,11 @@ function selectElement(inputs: Inputs, elements: readonly Element[]): Element | 
   }
 }
 
-export function duplicate(inputs: Inputs): Made {
+export function duplicateToCollection(inputs: OperationInputs): OperationResult {
   const dataset = inputs.needed('input');
   const count = Number(inputs.text('number'));
   if (!(count >= 0 && count <= COPIES_MAX))
-    throw impossible(`the number of copies must be between 0 and ${COPIES_MAX}`);
+    throw invalidOperationError(`the number of copies must be between 0 and ${COPIES_MAX}`);
   // Galaxy renders a missing name as Python's `None`.
   const name = String(inputs.value('element_identifier') ?? 'None');
   const output = Array.from({ length: count }, (_, index) => ({ identifier: `${name} ${index + 1}`, dataset }));
@@ -129,7 +139,7 @@ export function duplicate(inputs: Inputs): Made {
 }
 
 /** Returns the cross product of two collections as two flat lists, which a tool can map over pairwise. */
-export function crossFlat(inputs: Inputs): Made {
+export function flatCrossProduct(inputs: OperationInputs): OperationResult {
   const separator = inputs.text('join_identifier') || '_';
   const [first, second] = crossProductInputs(inputs);
   const pairs = first.flatMap((a) =>
@@ -143,7 +153,7 @@ export function crossFlat(inputs: Inputs): Made {
   };
 }
 
-export function crossNested(inputs: Inputs): Made {
+export function nestedCrossProduct(inputs: OperationInputs): OperationResult {
   const [first, second] = crossProductInputs(inputs);
   return {
     collections: {
@@ -156,15 +166,16 @@ export function crossNested(inputs: Inputs): Made {
   };
 }
 
-function crossProductInputs(inputs: Inputs): [readonly Element[], readonly Element[]] {
+function crossProductInputs(inputs: OperationInputs): [readonly OperationElement[], readonly OperationElement[]] {
   const [first, second] = [inputs.elements('input_a'), inputs.elements('input_b')];
-  if (first.length * second.length > COPIES_MAX) throw impossible(`it would create more than ${COPIES_MAX} elements`);
+  if (first.length * second.length > COPIES_MAX)
+    throw invalidOperationError(`it would create more than ${COPIES_MAX} elements`);
   return [first, second];
 }
 
 /** Splits a mixed collection into one collection of pairs and one of unpaired datasets. */
-export function splitPaired(inputs: Inputs): Made {
-  const [paired, unpaired]: [Element[], Element[]] = [[], []];
+export function splitPairedAndUnpaired(inputs: OperationInputs): OperationResult {
+  const [paired, unpaired]: [OperationElement[], OperationElement[]] = [[], []];
   for (const one of inputs.elements('input')) {
     if ('dataset' in one) unpaired.push(one);
     else if (one.elements.length === 2) paired.push(one);

@@ -4,13 +4,19 @@
  */
 
 import { z } from 'zod';
-import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
 import type { SheetCell } from '../../data/collections/sample-sheet-columns.js';
-import { BoundedPattern, Effort, type Found, PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
-import { Input } from '../../toolbox/cheetah/regex-machine.js';
-import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
-import { pythonFloat } from '../../toolbox/parameters/python-number.js';
-import { impossible, sortedBy } from './elements.js';
+import {
+  InvalidPatternError,
+  PatternStepLimitError,
+  type RegexMatch,
+  StepBudget,
+  StepLimitedRegex,
+} from '../../toolbox/cheetah/pattern.js';
+import { RegexInput } from '../../toolbox/cheetah/regex-machine.js';
+import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import { parsePythonFloat } from '../../toolbox/parameters/python-number.js';
+import { invalidOperationError, sortedBy } from './elements.js';
 
 const column = z.number().int().nonnegative().max(1000);
 const columns = z.array(column).max(100);
@@ -20,7 +26,7 @@ const whole = z.number().int();
 const invert = z.boolean().default(false);
 /** Accepts a number or a numeric string, because Galaxy's client sends some numeric fields as text. */
 const numberOrText = (number: z.ZodNumber) =>
-  z.preprocess((value) => (typeof value === 'string' ? pythonFloat(value) : value), number);
+  z.preprocess((value) => (typeof value === 'string' ? parsePythonFloat(value) : value), number);
 
 const rule = z.discriminatedUnion('type', [
   z.object({ type: z.literal('add_column_metadata'), value: text }),
@@ -67,7 +73,7 @@ const rule = z.discriminatedUnion('type', [
 
 export const RULES_MAX = 1000;
 
-export const ruleSet = z.object({
+export const ruleSetSchema = z.object({
   rules: z.array(rule).max(RULES_MAX),
   mapping: z
     .array(z.object({ type: z.string().max(100), columns }))
@@ -76,15 +82,15 @@ export const ruleSet = z.object({
 });
 
 type Rule = z.output<typeof rule>;
-export type RuleSet = z.output<typeof ruleSet>;
+export type RuleSet = z.output<typeof ruleSetSchema>;
 
-export interface Row<T> {
+export interface RuleTableRow<T> {
   cells: string[];
   source: T;
 }
 
 /** Metadata of the collection element behind a table row, available to rules. */
-export interface Source {
+export interface RuleRowSource {
   identifiers: readonly string[];
   tags: readonly string[];
   /** The position at each level of the collection, from 0. */
@@ -114,28 +120,37 @@ const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
  * Applies the rules to a table with one row per source.
  * @throws `operations/impossible`, `input/over-limit`
  */
-export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, given: readonly T[]): Row<T>[] {
-  checkPatterns(rules, 'The rule set');
+export function applyRules<T extends RuleRowSource>(
+  { rules }: Pick<RuleSet, 'rules'>,
+  given: readonly T[],
+): RuleTableRow<T>[] {
+  enforceRegexBudget(rules, 'The rule set');
   const matches = given.length * rules.filter((one) => 'expression' in one).length;
-  const effort = new Effort(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
-  const budget = new Budget('rules', 'The rule set');
-  let rows: Row<T>[] = given.map((source) => ({ cells: [], source }));
+  const effort = new StepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
+  const budget = new InputBudget('rules', 'The rule set');
+  let rows: RuleTableRow<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
     chargeRule(one, rows, budget);
     try {
       rows = applyOne(one, rows, effort, budget);
     } catch (error) {
-      if (!(error instanceof RuleFailure || error instanceof PatternRefused || error instanceof PatternExhausted))
+      if (
+        !(
+          error instanceof RuleFailure ||
+          error instanceof InvalidPatternError ||
+          error instanceof PatternStepLimitError
+        )
+      )
         throw error;
-      throw impossible(`rule ${index + 1} (${one.type}): ${error.message}`);
+      throw invalidOperationError(`rule ${index + 1} (${one.type}): ${error.message}`);
     }
-    if (rows.length > ROWS_MAX) throw impossible(`rule ${index + 1} produces more than ${ROWS_MAX} rows`);
+    if (rows.length > ROWS_MAX) throw invalidOperationError(`rule ${index + 1} produces more than ${ROWS_MAX} rows`);
   }
   return rows;
 }
 
 /** Charges the budget for the cells that a rule will read and copy. */
-function chargeRule(rule: Rule, rows: readonly Row<Source>[], budget: Budget): void {
+function chargeRule(rule: Rule, rows: readonly RuleTableRow<RuleRowSource>[], budget: InputBudget): void {
   const readsTags =
     rule.type === 'add_column_group_tag_value' || (rule.type === 'add_column_metadata' && rule.value === 'tags');
   const cost = RULE_COSTS[rule.type] ?? 1;
@@ -150,7 +165,11 @@ function chargeRule(rule: Rule, rows: readonly Row<Source>[], budget: Budget): v
   budget.spend('characters', characters);
 }
 
-function withCells<T>({ cells, source }: Row<T>, added: readonly string[], budget: Budget): Row<T> {
+function withCells<T>(
+  { cells, source }: RuleTableRow<T>,
+  added: readonly string[],
+  budget: InputBudget,
+): RuleTableRow<T> {
   for (const { length } of added) {
     budget.check('cellLength', length);
     budget.spend('characters', length);
@@ -158,10 +177,15 @@ function withCells<T>({ cells, source }: Row<T>, added: readonly string[], budge
   return { cells: cells.concat(added), source };
 }
 
-function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, budget: Budget): Row<T>[] {
-  const adding = (cell: (row: Row<T>, index: number) => string) =>
+function applyOne<T extends RuleRowSource>(
+  rule: Rule,
+  rows: RuleTableRow<T>[],
+  effort: StepBudget,
+  budget: InputBudget,
+): RuleTableRow<T>[] {
+  const adding = (cell: (row: RuleTableRow<T>, index: number) => string) =>
     rows.map((row, index) => withCells(row, [cell(row, index)], budget));
-  const keeping = (keeps: (row: Row<T>, index: number) => boolean, invert = false) =>
+  const keeping = (keeps: (row: RuleTableRow<T>, index: number) => boolean, invert = false) =>
     rows.filter((row, index) => keeps(row, index) !== invert);
   switch (rule.type) {
     case 'add_column_metadata':
@@ -190,8 +214,8 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
     case 'remove_columns':
       return rows.map((row) => ({ ...row, cells: row.cells.filter((_, at) => !rule.target_columns.includes(at)) }));
     case 'add_filter_regex': {
-      const pattern = new BoundedPattern(rule.expression);
-      return keeping((row) => pattern.isIn(new Input(cellOf(row, rule.target_column)), effort), rule.invert);
+      const pattern = new StepLimitedRegex(rule.expression);
+      return keeping((row) => pattern.isIn(new RegexInput(cellOf(row, rule.target_column)), effort), rule.invert);
     }
     case 'add_filter_count': {
       const { count, which } = rule;
@@ -215,7 +239,7 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
     // Split each row in two. A listed column appears only in the row for its list; the first list takes precedence.
     case 'split_columns': {
       const { target_columns_0: first, target_columns_1: second } = rule;
-      const without = (row: Row<T>, leftOut: (at: number) => boolean) => ({
+      const without = (row: RuleTableRow<T>, leftOut: (at: number) => boolean) => ({
         ...row,
         cells: row.cells.filter((_, at) => !leftOut(at)),
       });
@@ -227,13 +251,13 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
   }
 }
 
-function cellOf({ cells }: Row<unknown>, at: number): string {
+function cellOf({ cells }: RuleTableRow<unknown>, at: number): string {
   const cell = cells[at];
   if (cell === undefined) throw new RuleFailure(`it uses column ${at + 1}, but the table has only ${cells.length}`);
   return cell;
 }
 
-function metadataCell(value: string, { identifiers, indices, tags }: Source): string {
+function metadataCell(value: string, { identifiers, indices, tags }: RuleRowSource): string {
   if (value === 'tags') return [...tags].sort().join(',');
   const [, kind, level] = /^(identifier|index)(\d+)$/.exec(value) ?? [];
   const found = (kind === 'index' ? indices : identifiers)?.[Number(level)];
@@ -241,7 +265,7 @@ function metadataCell(value: string, { identifiers, indices, tags }: Source): st
   return String(found);
 }
 
-function sheetCell(at: number, { columns }: Source): string {
+function sheetCell(at: number, { columns }: RuleRowSource): string {
   if (columns === undefined) throw new RuleFailure('the collection is not a sample sheet');
   if (at >= columns.length)
     throw new RuleFailure(`it uses column ${at + 1}, but the sample sheet has only ${columns.length}`);
@@ -250,12 +274,12 @@ function sheetCell(at: number, { columns }: Source): string {
 
 function addRegexColumns<T>(
   rule: Rule & { type: 'add_column_regex' },
-  rows: Row<T>[],
-  effort: Effort,
-  budget: Budget,
-): Row<T>[] {
+  rows: RuleTableRow<T>[],
+  effort: StepBudget,
+  budget: InputBudget,
+): RuleTableRow<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;
-  const pattern = new BoundedPattern(expression);
+  const pattern = new StepLimitedRegex(expression);
   const template = typeof replacement === 'string' ? pattern.replacement(replacement) : undefined;
   const isByGroups = template === undefined && groups;
   if (isByGroups && groups !== pattern.groupCount) {
@@ -268,7 +292,7 @@ function addRegexColumns<T>(
   budget.spend('operations', rows.length * (replacement?.split('\\').length ?? groups ?? 0));
   return rows.map((row) => {
     const cell = cellOf(row, target);
-    const found = pattern.search(new Input(cell), effort);
+    const found = pattern.search(new RegexInput(cell), effort);
     if (found === undefined && !rule.allow_unmatched) {
       throw new RuleFailure(`the expression ${expression} does not match "${cell}"`);
     }
@@ -277,7 +301,7 @@ function addRegexColumns<T>(
   });
 }
 
-function expanded(parts: readonly (string | number)[], found: Found, budget: Budget): string {
+function expanded(parts: readonly (string | number)[], found: RegexMatch, budget: InputBudget): string {
   let cell = '';
   for (const one of parts) {
     cell += typeof one === 'string' ? one : found.group(String(one));
@@ -295,7 +319,7 @@ function substring(cell: string, length: number, how: (Rule & { type: 'add_colum
 }
 
 function numberOf(cell: string): number {
-  const number = pythonFloat(cell);
+  const number = parsePythonFloat(cell);
   if (Number.isNaN(number)) throw new RuleFailure(`"${cell}" is not a number`);
   return number;
 }

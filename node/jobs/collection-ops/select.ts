@@ -1,57 +1,68 @@
 /** Collection operations that filter or sort elements. */
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { type Element, type Inputs, impossible, leaves, type Made, sortedBy } from './elements.js';
+import {
+  collectLeafDatasets,
+  invalidOperationError,
+  type OperationElement,
+  type OperationInputs,
+  type OperationResult,
+  sortedBy,
+} from './elements.js';
 
-type DatasetPredicate = (dataset: DatasetRecord, inputs: Inputs) => boolean;
+type DatasetPredicate = (dataset: DatasetRecord, inputs: OperationInputs) => boolean;
 
 /** Creates a filter operation. A pair passes if both datasets do. With a `replacement`, no element is removed. */
-export function filter(keeps: DatasetPredicate, { replacesInPairs = false } = {}): (inputs: Inputs) => Made {
+export function createFilterOperation(
+  keeps: DatasetPredicate,
+  { replacesInPairs = false } = {},
+): (inputs: OperationInputs) => OperationResult {
   return (inputs) => {
     const elements = inputs.elements('input');
     const replacement = inputs.dataset('replacement');
-    const isKept = (one: Element) => leaves([one]).every((dataset) => keeps(dataset, inputs));
+    const isKept = (one: OperationElement) => collectLeafDatasets([one]).every((dataset) => keeps(dataset, inputs));
     if (replacement === undefined) return { collections: { output: elements.filter(isKept) } };
-    const replaced = (one: Element): Element => {
+    const replaced = (one: OperationElement): OperationElement => {
       if ('dataset' in one) return isKept(one) ? one : { ...one, dataset: replacement, tags: one.dataset.tags ?? [] };
-      if (!replacesInPairs) throw impossible('a replacement works only in a plain list, and this is a list of pairs');
+      if (!replacesInPairs)
+        throw invalidOperationError('a replacement works only in a plain list, and this is a list of pairs');
       return { ...one, elements: one.elements.map(replaced) };
     };
     return { collections: { output: elements.map(replaced) } };
   };
 }
 
-export const isOk: DatasetPredicate = (dataset, inputs) => {
+export const isSuccessfulDataset: DatasetPredicate = (dataset, inputs) => {
   const state = inputs.content(dataset)?.state;
   return state === 'ok' || state === 'empty';
 };
 
 /** Whether a dataset has any data. Very small compressed files may be empty, so their decompressed text is checked. */
-export const isNotEmpty: DatasetPredicate = (dataset, inputs) => {
+export const isNonEmptyDataset: DatasetPredicate = (dataset, inputs) => {
   const size = inputs.content(dataset)?.size ?? 0;
-  return size > 0 && (!mayHoldNothing(dataset, size) || inputs.bytesOf(dataset).length > 0);
+  return size > 0 && (!mayBeEmptyCompressedFile(dataset, size) || inputs.bytesOf(dataset).length > 0);
 };
 
 const EMPTY_COMPRESSED_BYTES_MAX = 128;
 
-export function mayHoldNothing({ extension }: Pick<DatasetRecord, 'extension'>, size: number): boolean {
+export function mayBeEmptyCompressedFile({ extension }: Pick<DatasetRecord, 'extension'>, size: number): boolean {
   return size > 0 && size <= EMPTY_COMPRESSED_BYTES_MAX && /(?:gz|bz2|bgzip)$/.test(extension);
 }
 
 /** Whether the dataset is the null placeholder that a skipped workflow step produces. */
-export function isNull(dataset: DatasetRecord, inputs: Inputs): boolean {
+export function isNullDataset(dataset: DatasetRecord, inputs: OperationInputs): boolean {
   const content = inputs.content(dataset);
   if (content?.state === 'discarded') return true;
   return dataset.extension === 'expression.json' && inputs.bytesOf(dataset).trim() === 'null';
 }
 
-export const NULL_BYTES_MAX = 16;
+export const NULL_DATASET_BYTES_MAX = 16;
 
 /** Removes or replaces null elements. Unlike Galaxy, allows a replacement within pairs, because 0.2.0 did. */
-export function filterNull(inputs: Inputs): Made {
-  return filter((dataset) => !isNull(dataset, inputs), { replacesInPairs: true })(inputs);
+export function filterNull(inputs: OperationInputs): OperationResult {
+  return createFilterOperation((dataset) => !isNullDataset(dataset, inputs), { replacesInPairs: true })(inputs);
 }
 
-export function sort(inputs: Inputs): Made {
+export function sortCollection(inputs: OperationInputs): OperationResult {
   const elements = inputs.elements('input');
   const how = inputs.text('sort_type', 'sort_type');
   if (how === 'file') return { collections: { output: inOrderOf(inputs.lines('sort_type|sort_file'), elements) } };
@@ -61,26 +72,27 @@ export function sort(inputs: Inputs): Made {
 
 function numberIn(identifier: string): bigint {
   const digits = identifier.replace(/\D/g, '');
-  if (digits === '') throw impossible(`the element "${identifier}" has no number to sort by`);
+  if (digits === '') throw invalidOperationError(`the element "${identifier}" has no number to sort by`);
   return BigInt(digits);
 }
 
-function inOrderOf(names: readonly string[], elements: readonly Element[]): Element[] {
+function inOrderOf(names: readonly string[], elements: readonly OperationElement[]): OperationElement[] {
   if (names.length !== elements.length) {
-    throw impossible(
+    throw invalidOperationError(
       `the number of lines in the file (${names.length}) differs from the number of elements (${elements.length})`,
     );
   }
   const byName = new Map(elements.map((one) => [one.identifier, one]));
   return names.map((name) => {
     const found = byName.get(name);
-    if (found === undefined) throw impossible(`the file lists "${name}", but the collection has no such element`);
+    if (found === undefined)
+      throw invalidOperationError(`the file lists "${name}", but the collection has no such element`);
     return found;
   });
 }
 
 /** Reduces two collections to the identifiers that they have in common, in the order of the first. */
-export function harmonize(inputs: Inputs): Made {
+export function harmonizeCollections(inputs: OperationInputs): OperationResult {
   const first = inputs.elements('input1');
   const second = inputs.collection('input2') ? inputs.elements('input2') : first;
   const others = new Map(second.map((one) => [one.identifier, one]));

@@ -1,13 +1,13 @@
 /** Applies a workflow step's post-job actions, or its being skipped, to the result of a collection operation. */
 
-import type { Content, Inspected } from '../../../protocol/account/entries.js';
+import type { DatasetContent, RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { VALUE_TYPE } from '../../data/datasets/value-content.js';
-import type { Element, Inputs, Made } from './elements.js';
+import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
+import type { OperationElement, OperationInputs, OperationResult } from './elements.js';
 
 /** The datatypes that the step sets. The inputs must then be finished and on this node, to read their metadata again. */
-export function newDatatypes({ outputChanges = {} }: Pick<JobRecord, 'outputChanges'>): string[] {
+export function getDatatypeOverrides({ outputChanges = {} }: Pick<JobRecord, 'outputChanges'>): string[] {
   return Object.values(outputChanges).flatMap(({ extension }) => extension ?? []);
 }
 
@@ -16,11 +16,11 @@ export function newDatatypes({ outputChanges = {} }: Pick<JobRecord, 'outputChan
  * skipped dataset keeps its type, as in Galaxy.
  */
 export function withOutputChanges(
-  result: Made,
+  result: OperationResult,
   { outputChanges = {} }: Pick<JobRecord, 'outputChanges'>,
-  inputs: Inputs,
-  inspect: (dataset: DatasetRecord, extension: string) => Inspected | undefined,
-): Made {
+  inputs: OperationInputs,
+  inspect: (dataset: DatasetRecord, extension: string) => RecomputedMetadata | undefined,
+): OperationResult {
   const changed = withDatasets(result, (dataset, output) => {
     const { extension = dataset.extension } = outputChanges[output] ?? {};
     if (extension === dataset.extension || inputs.content(dataset)?.blurb === 'skipped') return dataset;
@@ -40,9 +40,9 @@ export function withOutputChanges(
 /**
  * Returns the result of a skipped step: the usual structure filled with nulls, or nothing if the inputs are invalid.
  */
-export function skippedResult(make: () => Made, content: Content): Made {
+export function buildSkippedResult(make: () => OperationResult, content: DatasetContent): OperationResult {
   try {
-    return withNulls(make(), content);
+    return replaceDatasetsWithNulls(make(), content);
   } catch (error) {
     if (!isDomainError(error, 'operations/impossible')) throw error;
     return {};
@@ -50,16 +50,23 @@ export function skippedResult(make: () => Made, content: Content): Made {
 }
 
 /** Replaces the datasets of the output `only`, or of all outputs, by nulls. */
-export function withNulls(result: Made, content: Content, only?: string): Made {
+export function replaceDatasetsWithNulls(
+  result: OperationResult,
+  content: DatasetContent,
+  only?: string,
+): OperationResult {
   return withDatasets(result, (dataset, output) =>
     only === undefined || output === only
-      ? { ...dataset, extension: VALUE_TYPE, content, metadata: {}, moreFiles: [] }
+      ? { ...dataset, extension: JSON_VALUE_DATATYPE, content, metadata: {}, moreFiles: [] }
       : dataset,
   );
 }
 
-function withDatasets(result: Made, change: (dataset: DatasetRecord, output: string) => DatasetRecord): Made {
-  const within = (elements: readonly Element[], output: string): Element[] =>
+function withDatasets(
+  result: OperationResult,
+  change: (dataset: DatasetRecord, output: string) => DatasetRecord,
+): OperationResult {
+  const within = (elements: readonly OperationElement[], output: string): OperationElement[] =>
     elements.map((one) =>
       'elements' in one
         ? { ...one, elements: within(one.elements, output) }

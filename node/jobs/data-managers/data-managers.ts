@@ -10,18 +10,18 @@ import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
-import { addLines } from '../../toolbox/data-tables/data-table-row.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { appendMissingTableRows } from '../../toolbox/data-tables/data-table-row.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { outside } from '../../toolbox/wrapper/sources.js';
-import { filesFolder } from '../outputs/collect.js';
-import { leadsOutside } from '../outputs/work-files.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import { extraFilesFolder } from '../outputs/collect.js';
+import { resolvesOutsideFolder } from '../outputs/work-files.js';
 import type { RunResult, RunSpec } from '../run-spec.js';
 import { dataManagerErrors } from './errors.js';
 import { moveFiles } from './move-files.js';
-import { planChanges } from './table-changes.js';
+import { planDataTableChanges } from './table-changes.js';
 
 export interface DataManagersDeps {
   tables: DataTables;
@@ -39,12 +39,12 @@ export interface DataManagersOptions {
 }
 
 /** Name of the job parameter that holds the PeerId of the node whose data tables the job fills. */
-export const NODE_PARAMETER = '__tables_of__';
+export const DATA_MANAGER_NODE_PARAMETER = '__tables_of__';
 const OUTPUT_FORMAT = 'data_manager_json';
 const OUTPUT_BYTES_MAX = 16 * 2 ** 20;
 
 export class DataManagers {
-  private readonly mutex = new Turns();
+  private readonly mutex = new KeyedMutex();
 
   constructor(
     private readonly deps: DataManagersDeps,
@@ -57,7 +57,7 @@ export class DataManagers {
    */
   admit(account: string, tool: Pick<Tool, 'name'>, state: JsonObject): JsonObject {
     if (!this.deps.isAdmin(account)) throw dataManagerErrors('admin-needed', { tool: tool.name });
-    return { ...state, [NODE_PARAMETER]: this.options.peerId };
+    return { ...state, [DATA_MANAGER_NODE_PARAMETER]: this.options.peerId };
   }
 
   /**
@@ -65,7 +65,7 @@ export class DataManagers {
    * @throws `data-manager/other-node`, `data-manager/admin-needed`
    */
   mayStart(account: string, tool: Pick<Tool, 'name'>, params: JsonObject): void {
-    if (params[NODE_PARAMETER] !== this.options.peerId) throw dataManagerErrors('other-node');
+    if (params[DATA_MANAGER_NODE_PARAMETER] !== this.options.peerId) throw dataManagerErrors('other-node');
     this.admit(account, tool, params);
   }
 
@@ -84,11 +84,16 @@ export class DataManagers {
     }
     // Missing outputs mean that the tables were already filled, because outputs are only moved away afterwards.
     if (!files.every((file) => existsSync(file))) return;
-    const extraFiles = new Map(work.outputs.map(({ name, file }) => [name, filesFolder(file)]));
+    const extraFiles = new Map(work.outputs.map(({ name, file }) => [name, extraFilesFolder(file)]));
     const places = { job, run, extraFiles, data: resolve(this.options.folder) };
-    const changes = planChanges(work.command.dataManager, await Promise.all(files.map(readJson)), places, tables);
+    const changes = planDataTableChanges(
+      work.command.dataManager,
+      await Promise.all(files.map(readJson)),
+      places,
+      tables,
+    );
     for (const { source } of changes.moves) {
-      if (await leadsOutside(run, dirname(source))) throw foreignFileError(source);
+      if (await resolvesOutsideFolder(run, dirname(source))) throw foreignFileError(source);
     }
     const linked = work.links?.map(({ target }) => target) ?? [];
     const isTransient = await this.transientFilePredicate(work.isolation && [run, ...work.isolation.blobs, ...linked]);
@@ -96,7 +101,7 @@ export class DataManagers {
     await this.mutex.take('tables', async () => {
       for (const move of changes.moves) await moveFiles(move, isTransient);
       for (const { name, add, remove } of changes.tables) {
-        addLines(tables, name, add);
+        appendMissingTableRows(tables, name, add);
         for (const fields of remove) removeDataTableRow(tables, name, fields);
       }
     });
@@ -116,7 +121,7 @@ export class DataManagers {
     const [all, permanent] = [await both(dataFolder), [...(await both(toolData)), ...(await both(folder))]];
     const allowed = visible && (await Promise.all(visible.map(both))).flat();
     return (file) => {
-      const isIn = (paths: string[]) => paths.some((one) => !outside(one, file));
+      const isIn = (paths: string[]) => paths.some((one) => !isOutsideFolder(one, file));
       if (isIn(permanent)) return false;
       if (allowed === undefined) return isIn(all);
       if (isIn(all) && !isIn(allowed)) throw foreignFileError(file);

@@ -4,32 +4,32 @@
  */
 import { copyFile, lstat, readdir, readlink, realpath, rename, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
-import { outside } from '../../toolbox/wrapper/sources.js';
-import type { Move } from './table-changes.js';
+import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import type { ReferenceFileMove } from './table-changes.js';
 
 const LEVELS_MAX = 64;
 
 /**
  * Moves a file or folder. `isPassing` tells whether a link's target may disappear, like run files and input datasets.
  */
-export async function moveFiles(move: Move, isPassing: (file: string) => boolean): Promise<void> {
+export async function moveFiles(move: ReferenceFileMove, isPassing: (file: string) => boolean): Promise<void> {
   const stats = await lstat(move.source).catch(ignoreMissing);
   if (stats === undefined) return;
   const isInto = !stats.isDirectory() && (await stat(move.target).catch(ignoreMissing))?.isDirectory();
   const whole = isInto ? { ...move, target: join(move.target, basename(move.source)) } : move;
-  await makeFolders(dirname(whole.target));
+  await createFoldersDurably(dirname(whole.target));
   await moveOne(whole.source, whole.target, { ...whole, isPassing }, 0);
   await syncPath(dirname(whole.target));
 }
 
-type MoveContext = Move & { isPassing(file: string): boolean };
+type MoveContext = ReferenceFileMove & { isPassing(file: string): boolean };
 
 async function moveOne(source: string, target: string, move: MoveContext, level: number): Promise<void> {
   const stats = await lstat(source);
   if (stats.isDirectory()) {
     if (level > LEVELS_MAX) throw new Error(`The data manager created more than ${LEVELS_MAX} levels of folders.`);
-    await makeFolders(target);
+    await createFoldersDurably(target);
     for (const name of await readdir(source)) await moveOne(join(source, name), join(target, name), move, level + 1);
     await syncPath(target);
   } else if (stats.isSymbolicLink()) {
@@ -46,7 +46,7 @@ async function moveOne(source: string, target: string, move: MoveContext, level:
 /** Moves a symbolic link, such as one from an index to its genome. Copies the target instead if it is temporary. */
 async function moveLink(source: string, target: string, move: MoveContext): Promise<void> {
   const to = resolve(dirname(source), await readlink(source));
-  if (!outside(move.source, to)) {
+  if (!isOutsideFolder(move.source, to)) {
     const moved = join(move.target, relative(move.source, to));
     return replace(source, target, (tempPath) => symlink(relative(dirname(target), moved) || '.', tempPath));
   }

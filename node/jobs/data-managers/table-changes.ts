@@ -3,33 +3,33 @@
  */
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { Value } from '../../toolbox/cheetah/values.js';
+import type { PyValue } from '../../toolbox/cheetah/values.js';
 import type { TableDefinition } from '../../toolbox/data-tables/data-table-conf.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { columnNames } from '../../toolbox/data-tables/table-fields.js';
-import { translated } from '../../toolbox/errors.js';
-import type { DataManager, ManagedColumn } from '../../toolbox/wrapper/data-manager-conf.js';
-import { templateAt } from '../../toolbox/wrapper/source-template.js';
-import { outside } from '../../toolbox/wrapper/sources.js';
+import { translateTemplateErrors } from '../../toolbox/errors.js';
+import type { DataManager, DataManagerColumn } from '../../toolbox/wrapper/data-manager-conf.js';
+import { compileAttributeTemplate } from '../../toolbox/wrapper/source-template.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { dataManagerErrors } from './errors.js';
 
-export interface Move {
+export interface ReferenceFileMove {
   source: string;
   target: string;
   relativeLinks: boolean;
 }
 
 export interface TableChanges {
-  moves: Move[];
+  moves: ReferenceFileMove[];
   /** Rows to add to and remove from each table. A row is the list of its fields. */
   tables: { name: string; add: string[][]; remove: string[][] }[];
   /** Tables for which the tool wrote rows although its configuration does not declare them. */
   ignored: string[];
 }
 
-export interface RunPlaces {
+export interface DataManagerPaths {
   job: string;
   /** The run's folder, which is removed after the run. */
   run: string;
@@ -61,16 +61,16 @@ const refuse = (reason: string) => dataManagerErrors('bad-output', { reason });
  * Plans file moves and table changes from the parsed JSON `outputs`.
  * @throws `data-manager/bad-output`, `toolbox/template`
  */
-export function planChanges(
+export function planDataTableChanges(
   manager: DataManager,
   outputs: readonly unknown[],
-  paths: RunPlaces,
+  paths: DataManagerPaths,
   tables: Pick<DataTables, 'definition'>,
 ): TableChanges {
   const changes: TableChanges = { moves: [], tables: [], ignored: [] };
   const reported = outputs.flatMap((output) => {
-    const { data, problem } = check(outputSchema, output);
-    if (problem !== undefined) throw refuse(`in the output of the data manager ${sentenceOf(problem)}`);
+    const { data, problem } = validateWithSchema(outputSchema, output);
+    if (problem !== undefined) throw refuse(`in the output of the data manager ${formatSchemaProblem(problem)}`);
     return Object.entries(data.data_tables);
   });
   const lastMoves = new Map<string, string>();
@@ -95,14 +95,20 @@ export function planChanges(
   }
   for (const [source, target] of lastMoves) changes.moves.push({ source, target, relativeLinks: false });
   for (const { source, target } of changes.moves) {
-    if (outside(paths.run, source)) throw refuse(`${source} does not belong to the job`);
-    if (outside(paths.data, target)) throw refuse(`${target} is outside the folder for reference data, ${paths.data}`);
+    if (isOutsideFolder(paths.run, source)) throw refuse(`${source} does not belong to the job`);
+    if (isOutsideFolder(paths.data, target))
+      throw refuse(`${target} is outside the folder for reference data, ${paths.data}`);
   }
   return changes;
 }
 
 /** Translates a row of a declared table and collects its moves. Each column sees the translated earlier columns. */
-function declaredRow(given: Row, columns: readonly ManagedColumn[], paths: RunPlaces, moves: Move[]): Row {
+function declaredRow(
+  given: Row,
+  columns: readonly DataManagerColumn[],
+  paths: DataManagerPaths,
+  moves: ReferenceFileMove[],
+): Row {
   const values = new Map(Object.entries(given));
   for (const { name, tableName } of columns) {
     const value = values.get(tableName) ?? values.get(name);
@@ -113,9 +119,11 @@ function declaredRow(given: Row, columns: readonly ManagedColumn[], paths: RunPl
     if (output === undefined || value === undefined) continue;
     const extraFiles = paths.extraFiles.get(output);
     if (extraFiles === undefined) throw refuse(`the data manager has no output "${output}"`);
-    const names = new Map<string, Value>([...values, ['GALAXY_DATA_MANAGER_DATA_PATH', paths.data]]);
+    const names = new Map<string, PyValue>([...values, ['GALAXY_DATA_MANAGER_DATA_PATH', paths.data]]);
     const fill = (text: string) =>
-      translated(false, () => templateAt(text, spot, { check: false, python: 3 }).render(names)).trim();
+      translateTemplateErrors(false, () =>
+        compileAttributeTemplate(text, spot, { check: false, python: 3 }).render(names),
+      ).trim();
     for (const { source, target, relativeLinks } of wanted) {
       moves.push({
         source: resolve(extraFiles, fill(source.base), fill(source.path)),
@@ -130,7 +138,7 @@ function declaredRow(given: Row, columns: readonly ManagedColumn[], paths: RunPl
 }
 
 /** Rewrites the paths in a row of an undeclared table. All files are moved, and path columns are recognised by name. */
-function plainRow(given: Row, { data, extraFiles }: RunPlaces): Row {
+function plainRow(given: Row, { data, extraFiles }: DataManagerPaths): Row {
   const moved = (path: string) => [...extraFiles.values()].reduce((text, from) => text.replace(from, () => data), path);
   return Object.fromEntries(
     Object.entries(given).map(([name, value]) => [
@@ -144,7 +152,7 @@ function plainRow(given: Row, { data, extraFiles }: RunPlaces): Row {
  * Relocates paths that point into the run's folder, which will be removed. Some data managers write such paths because
  * Galaxy keeps extra files with the dataset.
  */
-function relocateRunPaths(given: Row, paths: RunPlaces, lastMoves: Map<string, string>): Row {
+function relocateRunPaths(given: Row, paths: DataManagerPaths, lastMoves: Map<string, string>): Row {
   const relocate = (value: string) => {
     for (const [output, source] of paths.extraFiles) {
       if (!value.includes(source)) continue;

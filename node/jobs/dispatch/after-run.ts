@@ -3,35 +3,35 @@
  * its home node. next.ts decides which. Every path releases the job from the dispatcher, unless the node stops first.
  */
 import type { JobOutcome } from '../../../protocol/account/entries.js';
-import { type AccountView, contentOf } from '../../../protocol/account/records.js';
+import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { logsIn } from '../handler/run-log.js';
-import { viewOfLoan } from '../lending/loan.js';
-import type { EndWithout } from '../outputs/outcome.js';
-import type { Ran, ReadyRun, RunEnd } from '../outputs/run-end.js';
-import { takingOnce } from '../outputs/taking.js';
-import type { RunTimes } from '../queue/estimate.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { DiskSpaceReservations, getFreeDiskBytes, isOutOfSpaceError } from '../disk-space.js';
+import { readRunLogs } from '../handler/run-log.js';
+import { getLoanAccountView } from '../lending/loan.js';
+import type { JobEndWithoutResult } from '../outputs/outcome.js';
+import { createIdempotentBlobWriter } from '../outputs/output-blob-writer.js';
+import type { FinishedRun, PreparedRunWithEpoch, RunFinalizer } from '../outputs/run-end.js';
+import type { RunDurationStats } from '../queue/estimate.js';
 import type { JobQueue } from '../queue/queue.js';
-import { freeBytesAt, isNoRoom, RoomClaims } from '../room.js';
 import type { Resubmission } from '../routing/routing.js';
 import type { RunEvents, RunResult } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
-import type { HeldJobs } from './held-jobs.js';
-import { NO_ROOM, next, type Step } from './next.js';
-import type { Router } from './router.js';
+import type { DispatchedJobs } from './held-jobs.js';
+import { type DispatchStep, decideNextDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
+import type { JobRouter } from './router.js';
 
-export interface AfterRunDeps {
-  held: HeldJobs;
-  runEnd: RunEnd;
-  router: Pick<Router, 'resubmission'>;
-  runTimes: Pick<RunTimes, 'record'>;
+export interface RunCompletionHandlerDeps {
+  held: DispatchedJobs;
+  runEnd: RunFinalizer;
+  router: Pick<JobRouter, 'resubmission'>;
+  runTimes: Pick<RunDurationStats, 'record'>;
   queue: Pick<JobQueue<TrackedJob>, 'has' | 'record' | 'forget'>;
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
@@ -40,10 +40,10 @@ export interface AfterRunDeps {
   freeBytes?: (folder: string) => Promise<number>;
   clock: Clock;
   logger: Logger;
-  background: Background;
+  background: BackgroundTasks;
 }
 
-export interface AfterRunOptions {
+export interface RunCompletionHandlerOptions {
   /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
   /** Initial delay before retrying a start that could not be recorded. Doubles up to `retryMaxMs`. */
@@ -52,14 +52,14 @@ export interface AfterRunOptions {
 }
 
 /** The part of the dispatcher that starts queued jobs. */
-export interface Starter {
+export interface JobStarter {
   readonly isStopped: boolean;
   /** Starts queued jobs if there are free slots. */
   pump(): void;
 }
 
 /** Callbacks that notify the job tracker about a job that the dispatcher holds. */
-export interface HeldEvents {
+export interface DispatchedJobEvents {
   /** Called when the job's phase or reason changes. With `isHindered`, the reason is shown to the user. */
   moved(item: TrackedJob, phase: TrackedJob['phase'], reason: string, isHindered?: boolean): void;
   /** Called when the job is released without an outcome. The job tracker must schedule it again. */
@@ -75,23 +75,23 @@ const SPACE_BACKOFF_DOUBLINGS_MAX = 3;
 /** Cap on the count of start failures. The retry delay reaches its maximum well before this count. */
 const START_FAILURES_COUNTED_MAX = 30;
 
-export class AfterRun {
-  private readonly reservations: RoomClaims;
+export class RunCompletionHandler {
+  private readonly reservations: DiskSpaceReservations;
 
   constructor(
-    private readonly deps: AfterRunDeps,
-    private readonly options: AfterRunOptions,
-    private readonly starter: Starter,
-    private readonly events: HeldEvents,
+    private readonly deps: RunCompletionHandlerDeps,
+    private readonly options: RunCompletionHandlerOptions,
+    private readonly starter: JobStarter,
+    private readonly events: DispatchedJobEvents,
   ) {
-    this.reservations = new RoomClaims(
-      () => (deps.freeBytes ?? freeBytesAt)(options.jobsFolder),
+    this.reservations = new DiskSpaceReservations(
+      () => (deps.freeBytes ?? getFreeDiskBytes)(options.jobsFolder),
       (job) => deps.held.has(job) || deps.queue.has(job),
     );
   }
 
   /** Creates the callbacks through which the executor reports on a run. */
-  eventsOf(item: TrackedJob, ready: ReadyRun): RunEvents {
+  eventsOf(item: TrackedJob, ready: PreparedRunWithEpoch): RunEvents {
     const { spec } = ready;
     const isCurrent = () => !this.starter.isStopped && item.attempt === spec.attempt && this.deps.held.holds(item);
     return {
@@ -102,7 +102,7 @@ export class AfterRun {
         if (isCurrent()) this.events.moved(item, 'running', 'running');
       },
       waiting: () => {
-        if (isCurrent()) this.events.moved(item, 'running', NO_ROOM, true);
+        if (isCurrent()) this.events.moved(item, 'running', WAITING_FOR_SPACE_MESSAGE, true);
       },
       progress: (text) => {
         if (isCurrent()) this.events.moved(item, 'running', text, true);
@@ -120,7 +120,7 @@ export class AfterRun {
 
   /** Handles a job whose start was recorded but which no handler accepted. */
   notTaken(item: TrackedJob): void {
-    const step = next(item, { is: 'not taken' });
+    const step = decideNextDispatchStep(item, { is: 'not taken' });
     if (step.do === 'give up') {
       this.deps.background.run('returning a job to its home node', () => this.giveUp(item, step.why));
       return;
@@ -133,7 +133,7 @@ export class AfterRun {
   }
 
   /** Carries out a step that leaves the normal path: giving up, failing, retrying or requeueing the job. */
-  async leave(item: TrackedJob, step: Step, ran?: Ran): Promise<void> {
+  async leave(item: TrackedJob, step: DispatchStep, ran?: FinishedRun): Promise<void> {
     if (step.do === 'give up') await this.giveUp(item, step.why);
     else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
     else if (step.do === 'again') await this.retry(item, step.why);
@@ -142,10 +142,10 @@ export class AfterRun {
   }
 
   /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
-  async endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
+  async endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedRun): Promise<void> {
     this.deps.held.add(item);
     this.events.moved(item, 'ending', message);
-    const step = next(item, { is: 'ending', as: end, why: message });
+    const step = decideNextDispatchStep(item, { is: 'ending', as: end, why: message });
     if (step.do === 'give up') return this.giveUp(item, step.why);
     await this.deps.runEnd.recordWithout(item, end, message, ran);
     this.release(item);
@@ -167,7 +167,7 @@ export class AfterRun {
    * account time to move or reopen.
    */
   private async reschedule(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
-    this.events.moved(item, 'queued', reason, reason.startsWith(NO_ROOM));
+    this.events.moved(item, 'queued', reason, reason.startsWith(WAITING_FOR_SPACE_MESSAGE));
     this.deps.held.release(item);
     // Releasing the job may have unblocked others under the same concurrency limit.
     if (mayTry !== undefined) this.starter.pump();
@@ -186,23 +186,23 @@ export class AfterRun {
     this.events.refused(item, view);
   }
 
-  private async finish(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<void> {
+  private async finish(item: TrackedJob, ready: PreparedRunWithEpoch, result: RunResult): Promise<void> {
     const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
     if (problem !== undefined) return this.handleLostRun(item, ready, problem);
-    const blobs = takingOnce(this.deps.blobs, ready.spec);
+    const blobs = createIdempotentBlobWriter(this.deps.blobs, ready.spec);
     const again = await this.resubmission(item, result);
     if (result.state === 'ok' && item.lane !== 'batch')
       this.deps.runTimes.record(item.tool, result.endedAt - result.startedAt);
     let outcome: JobOutcome | undefined;
     for (let tries = 0; outcome === undefined; tries++) {
-      const step = next(item, { is: 'finished', result, resubmit: again?.reason });
+      const step = decideNextDispatchStep(item, { is: 'finished', result, resubmit: again?.reason });
       if (step.do === 'wait for room') return this.waitForSpace(item, result);
       if (step.do === 'resubmit' && again !== undefined) return this.resubmit(item, again);
       if (step.do !== 'take in') return this.leave(item, step, { ready, result, blobs });
       try {
         outcome = await this.deps.runEnd.outcomeOf(item, ready, result, blobs);
       } catch (error) {
-        if (!isNoRoom(error)) {
+        if (!isOutOfSpaceError(error)) {
           await this.endWithout(item, 'error', `The outputs could not be saved: ${describeError(error)}`, {
             ready,
             result,
@@ -210,7 +210,7 @@ export class AfterRun {
           });
           return;
         }
-        this.events.moved(item, 'ending', NO_ROOM, true);
+        this.events.moved(item, 'ending', WAITING_FOR_SPACE_MESSAGE, true);
         await this.pause(Math.min(tries, SPACE_BACKOFF_DOUBLINGS_MAX));
         // The node resumes saving the outputs after its next start.
         if (this.starter.isStopped) return;
@@ -221,15 +221,19 @@ export class AfterRun {
   }
 
   /** Returns why the run's result cannot be trusted, if an input was damaged on disk during the run. */
-  private async inputProblem(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<string | undefined> {
+  private async inputProblem(
+    item: TrackedJob,
+    ready: PreparedRunWithEpoch,
+    result: RunResult,
+  ): Promise<string | undefined> {
     const { log, blobs, clock, background } = this.deps;
     const read = new Set(Object.values(ready.inputBlobs));
     if (read.size === 0) return undefined;
     try {
-      const view = viewOfLoan(item.note) ?? (await log.view(item.account));
+      const view = getLoanAccountView(item.note) ?? (await log.view(item.account));
       for (const id of Object.keys(ready.inputBlobs)) {
         const dataset = view.get('dataset', id);
-        for (const { blob } of (dataset && contentOf(view, dataset)?.files) ?? []) read.add(blob);
+        for (const { blob } of (dataset && getDatasetContent(view, dataset)?.files) ?? []) read.add(blob);
       }
       const ranMs = Math.max(clock.now() - (item.takenAt ?? result.startedAt), 0);
       const wasDamaged = await blobs.wasDamaged?.(read, ranMs, background.signal);
@@ -268,7 +272,7 @@ export class AfterRun {
     const mayTry = async () => (await isOver()) || isMoreRoom();
     const needed = neededBytes > 0 ? ` (${Math.ceil(neededBytes / 1e6)} MB needed)` : '';
     // The job may have been cancelled in the meantime.
-    const step = next(item, { is: 'finished', result });
+    const step = decideNextDispatchStep(item, { is: 'finished', result });
     if (step.do === 'wait for room') await this.reschedule(item, `${step.why}${needed}`, mayTry);
     else await this.leave(item, step);
   }
@@ -276,16 +280,24 @@ export class AfterRun {
   /** Sleeps with exponential backoff. */
   private pause(failures: number): Promise<void> {
     const { retryMs, retryMaxMs } = this.options;
-    const ms = pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs });
+    const ms = getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs });
     return sleep(this.deps.clock, ms, this.deps.background.signal).catch(() => {});
   }
 
-  private async handleLostRun(item: TrackedJob, ready: ReadyRun, reason: string): Promise<void> {
+  private async handleLostRun(item: TrackedJob, ready: PreparedRunWithEpoch, reason: string): Promise<void> {
     const { leases, logger, blobs, clock } = this.deps;
-    const result = { ...(await logsIn(ready.spec.folder)), exitCode: null, startedAt: item.takenAt ?? clock.now() };
+    const result = {
+      ...(await readRunLogs(ready.spec.folder)),
+      exitCode: null,
+      startedAt: item.takenAt ?? clock.now(),
+    };
     item.crashes += 1;
     logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
-    const step = next(item, { is: 'lost', reason, isHome: leases.current(item.account) !== undefined });
+    const step = decideNextDispatchStep(item, {
+      is: 'lost',
+      reason,
+      isHome: leases.current(item.account) !== undefined,
+    });
     await this.leave(item, step, { ready, result, blobs });
   }
 
@@ -303,7 +315,8 @@ export class AfterRun {
   private async retry(item: TrackedJob, reason: string, delayMs = 0): Promise<void> {
     const { clock, background, log } = this.deps;
     await this.deps.runEnd.discard(item);
-    if (item.unwanted !== undefined) return this.leave(item, next(item, { is: 'noted', start: 'refused' }));
+    if (item.unwanted !== undefined)
+      return this.leave(item, decideNextDispatchStep(item, { is: 'noted', start: 'refused' }));
     this.events.moved(item, 'queued', reason);
     this.deps.held.release(item);
     if (delayMs > 0) {

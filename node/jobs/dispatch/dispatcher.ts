@@ -11,50 +11,50 @@
  */
 
 import { join } from 'node:path';
-import type { Draft } from '../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
-import type { KeptRun } from '../handler/run-state.js';
-import type { Outbox } from '../handover/outbox.js';
+import { isOutOfSpaceError } from '../disk-space.js';
+import type { SavedRun } from '../handler/run-state.js';
+import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
-import { viewOfLoan } from '../lending/loan.js';
-import type { EndWithout } from '../outputs/outcome.js';
-import { type Ran, type ReadyRun, RunEnd } from '../outputs/run-end.js';
-import { RunTimes } from '../queue/estimate.js';
-import { Intake } from '../queue/intake.js';
+import { getLoanAccountView } from '../lending/loan.js';
+import type { JobEndWithoutResult } from '../outputs/outcome.js';
+import { type FinishedRun, type PreparedRunWithEpoch, RunFinalizer } from '../outputs/run-end.js';
+import { RunDurationStats } from '../queue/estimate.js';
+import { JobStartGate } from '../queue/intake.js';
 import type { JobQueue } from '../queue/queue.js';
-import { Slots } from '../queue/slots.js';
-import { isNoRoom } from '../room.js';
-import type { Executor, RunLimits } from '../run-spec.js';
-import { type TrackedJob, UNWANTED, type Unwanted } from '../tracked.js';
-import { AfterRun, type AfterRunOptions, type HeldEvents } from './after-run.js';
-import { HeldJobs } from './held-jobs.js';
-import { needsStartRecord, next, type StartRecord, type Step } from './next.js';
-import { isLacking, prepareRun } from './prepared-run.js';
-import { Router, type RouterDeps } from './router.js';
-import type { Programs } from './run-place.js';
+import { SlotAllocator } from '../queue/slots.js';
+import type { JobExecutor, RunLimits } from '../run-spec.js';
+import { RUN_ABORT_REASONS, type RunAbortReason, type TrackedJob } from '../tracked.js';
+import { type DispatchedJobEvents, RunCompletionHandler, type RunCompletionHandlerOptions } from './after-run.js';
+import { DispatchedJobs } from './held-jobs.js';
+import { type DispatchStep, decideNextDispatchStep, mustRecordJobStart, type StartRecordResult } from './next.js';
+import { isMissingRequirementError, prepareRun } from './prepared-run.js';
+import { JobRouter, type JobRouterDeps } from './router.js';
+import type { ProgramResolver } from './run-sandbox.js';
 
-export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
+export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   queue: JobQueue<TrackedJob>;
-  executor: Executor;
+  executor: JobExecutor;
   log: AccountLog;
   leases: LeaseSource;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs. May be omitted if no tool has requirements. */
-  programs?: Programs;
-  capabilities?: Capabilities | undefined;
+  programs?: ProgramResolver;
+  capabilities?: ToolCapabilities | undefined;
   isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
@@ -62,16 +62,16 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   links: Pick<LinkedFiles, 'path'>;
   /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
-  outbox: Outbox;
+  outbox: JobOutcomeOutbox;
   store: Pick<Store, 'commit'>;
   /** Returns this node's display name. */
   nodeName?: () => string;
   clock: Clock;
   logger: Logger;
-  background: Background;
+  background: BackgroundTasks;
 }
 
-export interface DispatcherOptions extends AfterRunOptions {
+export interface JobDispatcherOptions extends RunCompletionHandlerOptions {
   /** PeerId of this node. */
   executor: string;
   cores: number;
@@ -84,41 +84,41 @@ export interface DispatcherOptions extends AfterRunOptions {
 }
 
 /** Callbacks through which the dispatcher notifies and queries the job tracker. */
-export interface DispatcherEvents extends HeldEvents {
+export interface JobDispatcherEvents extends DispatchedJobEvents {
   /** Whether the job is still ready to run. */
   mayRun(item: TrackedJob, view: AccountView): boolean;
   verifyInputs?(item: TrackedJob): Promise<boolean>;
 }
 
-export const BATCH_SLOTS = 200;
+export const DEFAULT_BATCH_SLOTS = 200;
 const RECORDING = 'recording the start of the job';
 
-export class Dispatcher {
-  readonly intake: Intake;
-  readonly router: Router;
+export class JobDispatcher {
+  readonly intake: JobStartGate;
+  readonly router: JobRouter;
   /** Run times observed on this machine since the node started, used for wait estimates. */
-  readonly runTimes = new RunTimes();
-  private readonly slots: Slots;
-  private readonly held = new HeldJobs((item) => this.slots.release(item));
-  private readonly runEnd: RunEnd;
-  private readonly afterRun: AfterRun;
+  readonly runTimes = new RunDurationStats();
+  private readonly slots: SlotAllocator;
+  private readonly held = new DispatchedJobs((item) => this.slots.release(item));
+  private readonly runEnd: RunFinalizer;
+  private readonly afterRun: RunCompletionHandler;
   private stopped = false;
 
   constructor(
-    private readonly deps: DispatcherDeps,
-    private readonly options: DispatcherOptions,
-    private readonly events: DispatcherEvents,
+    private readonly deps: JobDispatcherDeps,
+    private readonly options: JobDispatcherOptions,
+    private readonly events: JobDispatcherEvents,
   ) {
-    this.intake = new Intake(options.startsClosed, () => this.pump());
-    this.router = new Router(deps, options);
-    this.slots = new Slots(deps, {
+    this.intake = new JobStartGate(options.startsClosed, () => this.pump());
+    this.router = new JobRouter(deps, options);
+    this.slots = new SlotAllocator(deps, {
       get batchSlots() {
-        return options.batchSlots ?? BATCH_SLOTS;
+        return options.batchSlots ?? DEFAULT_BATCH_SLOTS;
       },
     });
-    this.runEnd = new RunEnd(deps, options);
+    this.runEnd = new RunFinalizer(deps, options);
     const { held, runEnd, router, runTimes } = this;
-    this.afterRun = new AfterRun({ ...deps, held, runEnd, router, runTimes }, options, this, events);
+    this.afterRun = new RunCompletionHandler({ ...deps, held, runEnd, router, runTimes }, options, this, events);
     deps.executor.onFree(() => this.pump());
   }
 
@@ -141,7 +141,7 @@ export class Dispatcher {
    * the accepting batch was fsynced; if not, the caller must `withdraw` the job.
    * @returns The `job.started` entry for that batch, or undefined if the job has to wait.
    */
-  takeEarly(item: TrackedJob, accepted: Promise<boolean>): Draft | undefined {
+  takeEarly(item: TrackedJob, accepted: Promise<boolean>): DraftEntry | undefined {
     this.deps.queue.push(item);
     if (this.slots.take(this.intake.takes) === undefined) {
       this.deps.queue.remove(item.job);
@@ -158,7 +158,7 @@ export class Dispatcher {
   }
 
   /** Reattaches to a run from before the node restarted, even if the account now has another home node. */
-  follow(item: TrackedJob, { spec, givenAt }: KeptRun): void {
+  follow(item: TrackedJob, { spec, givenAt }: SavedRun): void {
     const { commandLine = '', inputBlobs = {}, epoch = item.note.epoch } = spec.facts ?? {};
     this.held.add(item);
     // Use the run's saved resources, because the routing rules may have changed since it started.
@@ -212,13 +212,14 @@ export class Dispatcher {
     this.abortRun(item, 'overtaken');
   }
 
-  private abortRun(item: TrackedJob, why: Unwanted): void {
-    if (item.unwanted === undefined || UNWANTED.indexOf(why) > UNWANTED.indexOf(item.unwanted)) item.unwanted = why;
+  private abortRun(item: TrackedJob, why: RunAbortReason): void {
+    if (item.unwanted === undefined || RUN_ABORT_REASONS.indexOf(why) > RUN_ABORT_REASONS.indexOf(item.unwanted))
+      item.unwanted = why;
     this.deps.executor.cancel(item.job, item.attempt);
   }
 
   /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
-  endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
+  endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedRun): Promise<void> {
     return this.afterRun.endWithout(item, end, message, ran);
   }
 
@@ -252,7 +253,7 @@ export class Dispatcher {
       const start = accepted === undefined ? await this.recordStart(item) : 'recorded';
       prepared();
       if (this.stopped) return;
-      const step = next(item, { is: 'noted', start });
+      const step = decideNextDispatchStep(item, { is: 'noted', start });
       if (step.do === 'give') this.sendToExecutor(item, ready, step.why);
       else await this.afterRun.leave(item, step);
     } finally {
@@ -264,15 +265,19 @@ export class Dispatcher {
   /**
    * Returns the prepared run, or the step to take instead. Undefined if the job was released or the node is stopping.
    */
-  private async prepare(item: TrackedJob, isEarly: boolean): Promise<ReadyRun | Step | undefined> {
+  private async prepare(item: TrackedJob, isEarly: boolean): Promise<PreparedRunWithEpoch | DispatchStep | undefined> {
     // Yield first: the view only shows a job that is being accepted once the synchronous append callback has returned.
     if (isEarly) await Promise.resolve();
-    const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
+    const view = getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account));
     const job = view.get('job', item.job);
     // Reference files may have changed while the job was queued. `mayRun` uses the result of this check.
     for (const reference of job?.references ?? []) await this.deps.capabilities?.references.verify(reference);
     if (this.stopped || !this.held.holds(item)) return undefined;
-    const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
+    const first = decideNextDispatchStep(item, {
+      is: 'taken',
+      isKnown: job !== undefined,
+      mayRun: this.events.mayRun(item, view),
+    });
     if (first.do !== 'prepare' || job === undefined) return first;
     item.attempt = first.attempt;
     // Enter `starting` now, so that a node shutdown does not count this attempt as a crash.
@@ -280,7 +285,8 @@ export class Dispatcher {
     try {
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
       // Re-check readiness, because the inputs may have changed while large files were being hashed.
-      if (!isIntact || !this.events.mayRun(item, view)) return next(item, { is: 'noted', start: 'refused' });
+      if (!isIntact || !this.events.mayRun(item, view))
+        return decideNextDispatchStep(item, { is: 'noted', start: 'refused' });
       const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
       const sharedHome = join(this.options.jobsFolder, 'home');
       const request = {
@@ -294,12 +300,12 @@ export class Dispatcher {
       };
       return { ...(await prepareRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
-      if (isNoRoom(error)) return next(item, { is: 'noted', start: 'failed' });
-      return { do: 'end', as: isLacking(error) ? 'unable' : 'error', why: describeError(error) };
+      if (isOutOfSpaceError(error)) return decideNextDispatchStep(item, { is: 'noted', start: 'failed' });
+      return { do: 'end', as: isMissingRequirementError(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }
 
-  private sendToExecutor(item: TrackedJob, ready: ReadyRun, why: string): void {
+  private sendToExecutor(item: TrackedJob, ready: PreparedRunWithEpoch, why: string): void {
     const { commandLine, inputBlobs, digests, programs, epoch } = ready;
     const spec = {
       ...ready.spec,
@@ -310,13 +316,13 @@ export class Dispatcher {
     if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
   }
 
-  private startEntry({ job }: TrackedJob, attempt: number): Draft {
+  private startEntry({ job }: TrackedJob, attempt: number): DraftEntry {
     const payload = { id: job, attempt, executor: this.options.executor, startedAt: this.deps.clock.now() };
     return { type: 'job.started', payload };
   }
 
-  private async recordStart(item: TrackedJob): Promise<StartRecord> {
-    if (!needsStartRecord(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
+  private async recordStart(item: TrackedJob): Promise<StartRecordResult> {
+    if (!mustRecordJobStart(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
     const start = this.startEntry(item, item.attempt);
     try {
       const { entries } = await this.deps.log.append(item.account, (view) =>

@@ -6,44 +6,44 @@
  * Such a job never overtakes another: the queue must be empty, with no earlier job about to be added.
  */
 import { entrySchemas } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { StoreOp } from '../../../protocol/runtime/store/store.js';
-import type { JobNote, JobQueue } from '../queue/queue.js';
-import { newTracked, type TrackedJob } from '../tracked.js';
-import type { Dispatcher } from './dispatcher.js';
-import type { Place } from './placement.js';
+import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
+import { createTrackedJob, type TrackedJob } from '../tracked.js';
+import type { JobDispatcher } from './dispatcher.js';
+import type { SchedulingDecision } from './placement.js';
 
-export interface EarlyStartDeps {
+export interface EarlyJobStarterDeps {
   log: Pick<AccountLog, 'append'>;
   queue: Pick<JobQueue<TrackedJob>, 'admit'>;
-  dispatcher: Pick<Dispatcher, 'router' | 'isWaitingForWork' | 'takeEarly' | 'withdraw'>;
+  dispatcher: Pick<JobDispatcher, 'router' | 'isWaitingForWork' | 'takeEarly' | 'withdraw'>;
   keeper: {
-    track(note: JobNote, record: undefined, isReserved: true): TrackedJob;
+    track(note: JobQueueRecord, record: undefined, isReserved: true): TrackedJob;
     forget(item: TrackedJob): void;
-    placeOf(item: TrackedJob, view: AccountView, record: JobRecord): Place;
+    placeOf(item: TrackedJob, view: AccountView, record: JobRecord): SchedulingDecision;
   };
 }
 
 /** The write batch that accepts jobs. `notes` has one queue record for each job that will run, in order. */
-export interface Acceptance {
-  drafts: Draft[];
+export interface JobAcceptanceBatch {
+  drafts: DraftEntry[];
   also: StoreOp[];
-  notes: readonly JobNote[];
+  notes: readonly JobQueueRecord[];
 }
 
-export class EarlyStart {
+export class EarlyJobStarter {
   /** Number of batches being written whose jobs will be added to the queue. */
   private pendingBatches = 0;
 
-  constructor(private readonly deps: EarlyStartDeps) {}
+  constructor(private readonly deps: EarlyJobStarterDeps) {}
 
   /**
    * Appends to the account log and starts jobs early where possible. The caller reserves queue capacity beforehand, and
    * must release it if this method rejects.
    */
-  async append(account: string, build: (view: AccountView) => Acceptance): ReturnType<AccountLog['append']> {
+  async append(account: string, build: (view: AccountView) => JobAcceptanceBatch): ReturnType<AccountLog['append']> {
     const taken: TrackedJob[] = [];
     let hasJobsToQueue = false;
     let settle = (_isAccepted: boolean) => {};
@@ -53,7 +53,7 @@ export class EarlyStart {
     try {
       const appended = await this.deps.log.append(account, (view) => {
         const { drafts, also, notes } = build(view);
-        const starts: Draft[] = [];
+        const starts: DraftEntry[] = [];
         for (const note of notes) {
           const start = this.take(note, view, drafts, accepted);
           if (start === undefined) break;
@@ -78,13 +78,14 @@ export class EarlyStart {
     }
   }
 
-  private take(note: JobNote, view: AccountView, drafts: readonly Draft[], accepted: Promise<boolean>) {
+  private take(note: JobQueueRecord, view: AccountView, drafts: readonly DraftEntry[], accepted: Promise<boolean>) {
     const { dispatcher, keeper } = this.deps;
     if (this.pendingBatches > 0 || !dispatcher.isWaitingForWork) return undefined;
     // Two requests may submit the same workflow job.
     const record = view.get('job', note.job) === undefined ? recordIn(drafts, note.job) : undefined;
     if (record === undefined) return undefined;
-    if (keeper.placeOf(newTracked(note, { attempt: 0, crashes: 0 }), view, record).in !== 'queue') return undefined;
+    if (keeper.placeOf(createTrackedJob(note, { attempt: 0, crashes: 0 }), view, record).in !== 'queue')
+      return undefined;
     const route = note.fetch === undefined ? dispatcher.router.route(view, record, note) : undefined;
     if (route !== undefined && route.is !== 'placed') return undefined;
     const item = keeper.track(note, undefined, true);
@@ -102,7 +103,7 @@ export class EarlyStart {
 }
 
 /** Builds the job's record as it will appear once the drafts are applied. */
-function recordIn(drafts: readonly Draft[], job: string): JobRecord | undefined {
+function recordIn(drafts: readonly DraftEntry[], job: string): JobRecord | undefined {
   const draft = drafts.find(({ type, payload }) => type === 'job.submitted' && payload.id === job);
   const submitted = draft && entrySchemas['job.submitted'].safeParse(draft.payload).data;
   return submitted && { ...submitted, applied: 0, writtenAt: 0, attempts: {}, cancelled: false };

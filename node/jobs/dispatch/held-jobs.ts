@@ -3,7 +3,7 @@
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { TrackedJob } from '../tracked.js';
 
-export class HeldJobs {
+export class DispatchedJobs {
   private readonly held = new Map<string, TrackedJob>();
   private readonly releaseListeners = new Listeners();
 

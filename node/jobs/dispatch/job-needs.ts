@@ -1,49 +1,54 @@
 /** Holds back the jobs whose tool, programs or reference data this node lacks, and wakes them when that changes. */
-import { draftOf } from '../../../protocol/account/entries.js';
-import { isProvisional, type Need, type Reference, toolNeed } from '../../../protocol/account/needs.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import {
+  getRequiredTool,
+  hasProvisionalDigest,
+  type ReferenceDataEntry,
+  type RunRequirement,
+} from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
-import type { Capabilities, Lack } from '../../toolbox/capabilities.js';
-import { chosenLines } from '../../toolbox/data-tables/used-lines.js';
-import { type ConversionDeps, toolOf } from '../submit/conversions.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
+import type { ToolCapabilities, UnmetNeed } from '../../toolbox/capabilities.js';
+import { getSelectedTableRows } from '../../toolbox/data-tables/used-lines.js';
+import { type ConversionDeps, findJobTool } from '../submit/conversions.js';
 import type { TrackedJob } from '../tracked.js';
 
-export interface JobNeedsDeps extends Pick<ConversionDeps, 'toolbox' | 'tables'> {
-  capabilities?: Capabilities | undefined;
+export interface JobRequirementWatcherDeps extends Pick<ConversionDeps, 'toolbox' | 'tables'> {
+  capabilities?: ToolCapabilities | undefined;
   log: Pick<AccountLog, 'append'>;
-  background: Background;
+  background: BackgroundTasks;
 }
 
-const asNeed = (line: Reference): Need => ({ kind: 'reference', ...line });
+const asNeed = (line: ReferenceDataEntry): RunRequirement => ({ kind: 'reference', ...line });
 
-export class JobNeeds {
+export class JobRequirementWatcher {
   /**
    * Jobs that wait only for a missing tool, program or reference data, each with a function that stops watching for it.
    */
   readonly waiting = new Map<TrackedJob, () => void>();
   private readonly completing = new WeakSet<TrackedJob>();
 
-  constructor(private readonly deps: JobNeedsDeps) {}
+  constructor(private readonly deps: JobRequirementWatcherDeps) {}
 
-  lackOf(view: AccountView, job: JobRecord): Lack | undefined {
+  lackOf(view: AccountView, job: JobRecord): UnmetNeed | undefined {
     const { capabilities } = this.deps;
     if (capabilities === undefined) return undefined;
-    const findTool = () => toolOf(this.deps, view, job);
-    const lack = capabilities.firstLack([toolNeed(job)], findTool);
+    const findTool = () => findJobTool(this.deps, view, job);
+    const lack = capabilities.firstLack([getRequiredTool(job)], findTool);
     return lack ?? capabilities.firstLack(job.references?.map(asNeed) ?? this.unrecordedLines(view, job));
   }
 
   /**
    * Derives the required data table rows from the parameters, for jobs that an earlier release recorded without them.
    */
-  unrecordedLines(view: AccountView, job: JobRecord): Need[] {
-    const tool = job.references || job.outcome ? undefined : toolOf(this.deps, view, job);
-    return tool ? chosenLines(tool, job.params, this.deps.tables).map(asNeed) : [];
+  unrecordedLines(view: AccountView, job: JobRecord): RunRequirement[] {
+    const tool = job.references || job.outcome ? undefined : findJobTool(this.deps, view, job);
+    return tool ? getSelectedTableRows(tool, job.params, this.deps.tables).map(asNeed) : [];
   }
 
-  wait(item: TrackedJob, lack: Lack, wake: () => void): void {
+  wait(item: TrackedJob, lack: UnmetNeed, wake: () => void): void {
     const release = this.deps.capabilities?.watch(lack, wake);
     if (release) this.waiting.set(item, release);
   }
@@ -59,13 +64,13 @@ export class JobNeeds {
   completeDigests(item: TrackedJob, job: JobRecord | undefined): void {
     const { capabilities, background, log } = this.deps;
     const before = job?.references;
-    if (!capabilities || !before?.some(isProvisional) || item.note.loan || this.completing.has(item)) return;
+    if (!capabilities || !before?.some(hasProvisionalDigest) || item.note.loan || this.completing.has(item)) return;
     this.completing.add(item);
     background.run('recording the digests of reference data', async (signal) => {
       const references = await Promise.all(before.map((one) => capabilities.references.complete(one, signal)));
       if (references.every((one, index) => one === before[index])) return;
       await log
-        .append(item.account, () => [draftOf('job.pinned', { id: item.job, references })])
+        .append(item.account, () => [createDraftEntry('job.pinned', { id: item.job, references })])
         .catch((error: unknown) => {
           if (!isDomainError(error, 'log/not-home')) throw error;
         });

@@ -7,45 +7,45 @@
  * `taken` and `noted` may lead to `put back`, `finished` to `wait for room` or `resubmit`, and `not taken` and `lost`
  * to `again`. An aborted job leaves the path at its next event; an `ending` job has already left it.
  */
-import type { EndWithout } from '../outputs/outcome.js';
+import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import type { RunResult } from '../run-spec.js';
-import { CRASHES_MAX, crashedTooOften, type TrackedJob } from '../tracked.js';
+import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
 
 /**
  * Result of writing `job.started`. `failed`: a temporary write error. `refused`: the job must not start on this node.
  */
-export type StartRecord = 'recorded' | 'refused' | 'failed';
+export type StartRecordResult = 'recorded' | 'refused' | 'failed';
 
-export type JobEvent =
+export type DispatchEvent =
   /** The job was taken from the queue. `isKnown` tells whether it is in the account log. */
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** The attempt to record the job's start has completed. */
-  | { is: 'noted'; start: StartRecord }
+  | { is: 'noted'; start: StartRecordResult }
   /** The job's start was recorded, but no handler accepted the run. */
   | { is: 'not taken' }
   /** The job must finish without a run result, for the reason in `why`. */
-  | { is: 'ending'; as: EndWithout; why: string }
+  | { is: 'ending'; as: JobEndWithoutResult; why: string }
   /** The run has finished. `resubmit` is the reason, if the routing rules resubmit the job. */
   | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom' | 'failure'>; resubmit?: string | undefined }
   /** The run's processes are gone without a result. The job's `crashes` already includes this loss. */
   | { is: 'lost'; reason: string; isHome: boolean };
 
-export type Step = { why: string } & (
+export type DispatchStep = { why: string } & (
   | { do: 'prepare'; attempt: number }
   | { do: 'give' | 'take in' | 'wait for room' | 'resubmit' | 'again' | 'forget' }
   /** Return the job to the job tracker, after a delay if `pause` is set. */
   | { do: 'put back'; pause: boolean }
   /** Drop the job, so that the account's home node runs it again. */
   | { do: 'give up' }
-  | { do: 'end'; as: EndWithout }
+  | { do: 'end'; as: JobEndWithoutResult }
 );
 
-export type Held = Pick<TrackedJob, 'unwanted' | 'attempt' | 'crashes' | 'note'>;
+export type DispatchedJobState = Pick<TrackedJob, 'unwanted' | 'attempt' | 'crashes' | 'note'>;
 
-export const NO_ROOM = 'the disk of this node is full; the job will resume when there is free space';
+export const WAITING_FOR_SPACE_MESSAGE = 'the disk of this node is full; the job will resume when there is free space';
 const NOT_RECORDED = 'the start of the job could not be recorded yet';
 
-export function next(job: Held, event: JobEvent): Step {
+export function decideNextDispatchStep(job: DispatchedJobState, event: DispatchEvent): DispatchStep {
   const step = nextStepForOwnJob(job, event);
   if (job.note.loan === undefined) return step;
   // Use the attempt number that the job's home node assigned.
@@ -65,11 +65,11 @@ export function next(job: Held, event: JobEvent): Step {
  * Whether this node must write `job.started`. For a job in a lent slot, the home node has written it. An upload of an
  * account that has moved needs no entry, because the home node knows which node has the files.
  */
-export function needsStartRecord({ note }: Pick<Held, 'note'>, isHome: boolean): boolean {
+export function mustRecordJobStart({ note }: Pick<DispatchedJobState, 'note'>, isHome: boolean): boolean {
   return note.loan === undefined && (isHome || note.fetch === undefined);
 }
 
-function nextStepForOwnJob(job: Held, event: JobEvent): Step {
+function nextStepForOwnJob(job: DispatchedJobState, event: DispatchEvent): DispatchStep {
   if (event.is === 'ending') return { do: 'end', as: event.as, why: event.why };
   // Cancellation is checked when the job is requeued.
   if (event.is === 'not taken') return { do: 'again', why: '' };
@@ -91,7 +91,7 @@ function nextStepForOwnJob(job: Held, event: JobEvent): Step {
         ? { do: 'give', why: 'sent to a job handler' }
         : { do: 'put back', pause: event.start === 'failed', why: NOT_RECORDED };
     case 'finished':
-      if (event.result.noRoom) return { do: 'wait for room', why: NO_ROOM };
+      if (event.result.noRoom) return { do: 'wait for room', why: WAITING_FOR_SPACE_MESSAGE };
       if (event.resubmit !== undefined) return { do: 'resubmit', why: event.resubmit };
       return { do: 'take in', why: 'saving the outputs' };
     case 'lost':
@@ -99,8 +99,9 @@ function nextStepForOwnJob(job: Held, event: JobEvent): Step {
   }
 }
 
-function afterLoss(job: Held, { reason, isHome }: Extract<JobEvent, { is: 'lost' }>): Step {
-  if (job.crashes >= CRASHES_MAX) return { do: 'end', as: 'error', why: crashedTooOften(job.crashes, reason) };
+function afterLoss(job: DispatchedJobState, { reason, isHome }: Extract<DispatchEvent, { is: 'lost' }>): DispatchStep {
+  if (job.crashes >= JOB_CRASHES_MAX)
+    return { do: 'end', as: 'error', why: tooManyCrashesMessage(job.crashes, reason) };
   // An upload must be retried on this node, which has the only copy of its files.
   const staysHere = isHome || job.note.fetch !== undefined;
   return { do: staysHere ? 'again' : 'give up', why: `attempt ${job.attempt} was lost: ${reason}` };

@@ -3,24 +3,24 @@
  */
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Operator, type OperatorDeps } from '../collection-ops/operator.js';
+import { CollectionOperationRunner, type CollectionOperationRunnerDeps } from '../collection-ops/operator.js';
 import type { JobQueue } from '../queue/queue.js';
-import type { Phase, TrackedJob } from '../tracked.js';
-import type { Dispatcher } from './dispatcher.js';
+import type { JobPhase, TrackedJob } from '../tracked.js';
+import type { JobDispatcher } from './dispatcher.js';
 
-export interface OperationJobsDeps extends OperatorDeps {
+export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDeps {
   keeper: {
-    move(item: TrackedJob, phase: Phase, reason: string): void;
+    move(item: TrackedJob, phase: JobPhase, reason: string): void;
     forget(item: TrackedJob): void;
     wake(jobs: Iterable<string>): void;
     verifyInputs?(item: TrackedJob): Promise<boolean>;
   };
-  dispatcher: Pick<Dispatcher, 'isTaking' | 'endWithout'>;
+  dispatcher: Pick<JobDispatcher, 'isTaking' | 'endWithout'>;
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
   logger: Logger;
-  background: Background;
+  background: BackgroundTasks;
 }
 
 /** Error codes that fail the job, because a retry would fail in the same way. */
@@ -32,17 +32,17 @@ const FINAL_ERRORS = [
   'toolbox/expression-failed',
 ];
 
-export class OperationJobs {
-  readonly operator: Operator;
+export class CollectionOperationJobs {
+  readonly operator: CollectionOperationRunner;
   /** Job id → completion of an operation whose result is being written. */
   private readonly operating = new Map<string, Promise<void>>();
 
   constructor(
-    private readonly deps: OperationJobsDeps,
+    private readonly deps: CollectionOperationJobsDeps,
     /** `executor` is this node's PeerId. `retryMaxMs` is the delay before retrying a failed write. */
     private readonly options: { executor: string; retryMaxMs: number },
   ) {
-    this.operator = new Operator(deps, options.executor);
+    this.operator = new CollectionOperationRunner(deps, options.executor);
   }
 
   isWriting(job: string): boolean {

@@ -2,27 +2,27 @@
  * Decides how to schedule a job that is not running, from the account log and this node's state. Has no side effects.
  */
 
-import { isUnable } from '../../../protocol/account/outcome-rank.js';
+import { wasUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { Lack } from '../../toolbox/capabilities.js';
-import { operationOf } from '../collection-ops/operations.js';
-import { operationReadiness } from '../collection-ops/readiness.js';
-import { NODE_PARAMETER } from '../data-managers/data-managers.js';
-import { lentAttempt } from '../lending/fence.js';
-import type { EndWithout } from '../outputs/outcome.js';
+import type { UnmetNeed } from '../../toolbox/capabilities.js';
+import { findCollectionOperation } from '../collection-ops/operations.js';
+import { checkOperationReadiness } from '../collection-ops/readiness.js';
+import { DATA_MANAGER_NODE_PARAMETER } from '../data-managers/data-managers.js';
+import { getLatestLentAttempt } from '../lending/fence.js';
+import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import type { JobConversion } from '../submit/conversions.js';
-import { uploadNode } from '../submit/submission.js';
-import { CRASHES_MAX, crashedTooOften, type TrackedJob } from '../tracked.js';
-import { type ReadinessFacts, readiness } from './readiness.js';
+import { getUploadSourceNode } from '../submit/submission.js';
+import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
+import { checkInputReadiness, type InputReadinessContext } from './readiness.js';
 
-export type Place =
+export type SchedulingDecision =
   /** The job has finished, so this node can stop tracking it. */
   | { in: 'nowhere' }
   /** The job must be finished without running. */
-  | { in: 'outcome'; end: EndWithout; reason: string }
+  | { in: 'outcome'; end: JobEndWithoutResult; reason: string }
   | { in: 'queue' }
   /** The inputs are ready, but this node lacks the tool, its programs or reference data. */
-  | { in: 'lacking'; lack: Lack }
+  | { in: 'lacking'; lack: UnmetNeed }
   /** The job is a collection operation or expression, which the node runs immediately (collection-ops/). */
   | { in: 'operation' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
@@ -39,37 +39,41 @@ export type Place =
       convert?: readonly JobConversion[];
     };
 
-export interface PlaceFacts extends ReadinessFacts {
+export interface SchedulingContext extends InputReadinessContext {
   isHome: boolean;
-  lackOf?(job: JobRecord): Lack | undefined;
+  lackOf?(job: JobRecord): UnmetNeed | undefined;
   isExpression?(job: JobRecord): boolean;
 }
 
-export function placeOf(
+export function decideJobScheduling(
   item: Pick<TrackedJob, 'crashes' | 'note'>,
   job: JobRecord | undefined,
   view: AccountView,
-  context: PlaceFacts,
-): Place {
+  context: SchedulingContext,
+): SchedulingDecision {
   if (job === undefined) return { in: 'nowhere' };
   // An upload that another node failed for lack of its files must still run on the node that has them.
-  const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && isUnable(job.outcome));
+  const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasUnableToRun(job.outcome));
   if (!isOpen) return { in: 'nowhere' };
   if (job.cancelled) return { in: 'outcome', end: 'deleted', reason: job.cancelReason ?? 'The job was cancelled.' };
-  if (item.crashes >= CRASHES_MAX) {
-    return { in: 'outcome', end: 'error', reason: crashedTooOften(item.crashes, 'the node stopped unexpectedly') };
+  if (item.crashes >= JOB_CRASHES_MAX) {
+    return {
+      in: 'outcome',
+      end: 'error',
+      reason: tooManyCrashesMessage(item.crashes, 'the node stopped unexpectedly'),
+    };
   }
   // Only this node has an upload's files, so it runs the upload and reports the outcome to the current home node.
   if (item.note.fetch !== undefined) return { in: 'queue' };
   const { elsewhere } = item.note;
-  const lent = lentAttempt(job);
+  const lent = getLatestLentAttempt(job);
   if (lent !== undefined && lent.executor === elsewhere) {
     const { executor: peer, lender } = lent;
     return { in: 'elsewhere', peer, lender, reason: `running at ${lender}, which has lent a job slot` };
   }
   if (typeof elsewhere === 'string')
     return { in: 'elsewhere', peer: elsewhere, reason: "still running at the account's former home node" };
-  const holder = uploadNode(job);
+  const holder = getUploadSourceNode(job);
   if (holder === context.peerId) {
     const reason = 'The uploaded bytes are no longer on this node. Upload them again.';
     return { in: 'outcome', end: 'unable', reason };
@@ -80,13 +84,15 @@ export function placeOf(
   if (!context.isHome) {
     return { in: 'waiting', reason: 'waiting for the account to return to this node', jobs: [], blobs: [] };
   }
-  if ((job.params[NODE_PARAMETER] ?? context.peerId) !== context.peerId) {
+  if ((job.params[DATA_MANAGER_NODE_PARAMETER] ?? context.peerId) !== context.peerId) {
     const reason =
       'this data manager fills the data tables of another node, and will resume when your account is back on that node';
     return { in: 'paused', reason, jobs: [], blobs: [] };
   }
-  const operation = operationOf(job.tool);
-  const ready = operation ? operationReadiness(view, job, operation, context) : readiness(view, job, context);
+  const operation = findCollectionOperation(job.tool);
+  const ready = operation
+    ? checkOperationReadiness(view, job, operation, context)
+    : checkInputReadiness(view, job, context);
   const lack = ready.is === 'ready' && !operation ? context.lackOf?.(job) : undefined;
   if (lack)
     return item.note.loan ? { in: 'outcome', end: 'unable', reason: `it needs ${lack.text}` } : { in: 'lacking', lack };

@@ -3,31 +3,42 @@
  * Starts and writes nothing.
  */
 
-import { type JobOutcome, mainFile } from '../../../protocol/account/entries.js';
-import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
+import { getPrimaryFile, type JobOutcome } from '../../../protocol/account/entries.js';
+import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
-import { looksUpLines } from '../../toolbox/data-tables/used-lines.js';
-import { loaded } from '../../toolbox/loaded.js';
-import { currentJob, currentOutput } from '../../toolbox/parameters/former.js';
+import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
+import { asLoadedTool } from '../../toolbox/loaded.js';
+import { migrateJobParameters, migrateOutputName } from '../../toolbox/parameters/former.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
-import type { Destination } from '../destination.js';
-import { asInteractive } from '../interactive/interactive-run.js';
+import type { JobDestination } from '../destination.js';
+import { adaptSpecForInteractiveTool } from '../interactive/interactive-run.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
 import type { TableRows } from '../isolation/reference-files.js';
-import { filesFolder } from '../outputs/collect.js';
-import { staysInside } from '../outputs/work-files.js';
-import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
-import { asConverted, conversionsFor, insteadOf, toolOf } from '../submit/conversions.js';
-import { runDigests } from '../submit/job-cache.js';
-import { otherLinesIn, recordingTables } from '../submit/references.js';
-import type { FetchFile } from '../submit/spool.js';
-import { type ToolContextDeps, toolContext, withoutContents } from '../submit/tool-context.js';
-import { fetchWork } from '../upload/fetch-work.js';
-import { inputDatasets } from './readiness.js';
-import { type Programs, programsUsed, runPlace } from './run-place.js';
+import { extraFilesFolder } from '../outputs/collect.js';
+import { isSafeRelativePath } from '../outputs/work-files.js';
+import {
+  getRunFolderPaths,
+  type RunInputLink,
+  type RunOutputSpec,
+  type RunSpec,
+  type RunWorkload,
+} from '../run-spec.js';
+import {
+  applyFinishedConversions,
+  createConvertedInputLookup,
+  findJobTool,
+  getRequiredConversions,
+} from '../submit/conversions.js';
+import { computeJobCacheDigests } from '../submit/job-cache.js';
+import { findUnpinnedTableRows, trackDataTableAccess } from '../submit/references.js';
+import type { SpooledUploadItem } from '../submit/spool.js';
+import { createToolContext, maskDatasetContents, type ToolContextDeps } from '../submit/tool-context.js';
+import { buildUploadWorkload } from '../upload/fetch-work.js';
+import { listJobInputDatasets } from './readiness.js';
+import { describeProgramsUsed, type ProgramResolver, resolveRunEnvironment } from './run-sandbox.js';
 
 export interface PreparedRun {
   spec: RunSpec;
@@ -38,22 +49,22 @@ export interface PreparedRun {
   digests?: JobOutcome['digests'];
 }
 
-export interface ToPrepare {
+export interface PrepareRunRequest {
   job: JobRecord;
   view: AccountView;
   /** The files of an upload. */
-  fetch: readonly FetchFile[] | undefined;
+  fetch: readonly SpooledUploadItem[] | undefined;
   sharedHome: string;
   /** Whether the job belongs to another node. It may then read only the reference data recorded at submission. */
   isLoan?: boolean;
   run: Omit<RunSpec, 'job' | 'work'>;
-  destination?: Pick<Destination, 'env' | 'setUp'> | undefined;
+  destination?: Pick<JobDestination, 'env' | 'setUp'> | undefined;
 }
 
 class ToolMissing extends Error {}
 
 /** Whether the error means that this node lacks something that the job needs, which another node might have. */
-export function isLacking(error: unknown): boolean {
+export function isMissingRequirementError(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
     isDomainError(error, 'data-manager/other-node') ||
@@ -73,19 +84,19 @@ export async function prepareRun(
       Partial<Pick<Toolbox, 'expand'>>;
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolContextDeps['tables'];
-    programs?: Programs | undefined;
+    programs?: ProgramResolver | undefined;
     isolation?: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
     dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
     links: Pick<LinkedFiles, 'path'>;
   },
-  { job, view, fetch, run, sharedHome, destination, isLoan }: ToPrepare,
+  { job, view, fetch, run, sharedHome, destination, isLoan }: PrepareRunRequest,
 ): Promise<PreparedRun> {
   const { toolbox } = deps;
   // Record the files that the preparation accesses, because they are the only ones that the job will see.
   const reads = new Set<string>();
   const linkedFiles: string[] = [];
-  const recorded = recordingTables(deps.tables);
+  const recorded = trackDataTableAccess(deps.tables);
   const { tables, asked } = trackTableReads(recorded.tables);
   const blobs = {
     path: (blob: string) => {
@@ -98,30 +109,30 @@ export async function prepareRun(
   const outputFile = (name: string) => {
     const id = job.outputs[name];
     if (id === undefined) throw new Error(`the job has no output named ${name}`);
-    return `${runPaths(run.folder).outputs}/dataset_${id}.dat`;
+    return `${getRunFolderPaths(run.folder).outputs}/dataset_${id}.dat`;
   };
   if (fetch !== undefined) {
-    const work = fetchWork({ job, view }, fetch, runPaths(run.folder), outputFile);
+    const work = buildUploadWorkload({ job, view }, fetch, getRunFolderPaths(run.folder), outputFile);
     return { spec: { ...base, work }, commandLine: '', inputBlobs: {} };
   }
-  const tool = toolOf(deps, view, job);
+  const tool = findJobTool(deps, view, job);
   if (tool === undefined)
     throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed on this node.`);
   if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
-  const links: RunLink[] = [];
+  const links: RunInputLink[] = [];
   const linked = new Map<string, string>();
-  const conversions = conversionsFor(deps, view, job);
-  for (const { id, dataset } of inputDatasets(view, job, insteadOf(conversions))) {
-    const content = dataset && contentOf(view, dataset);
-    const main = mainFile(content);
+  const conversions = getRequiredConversions(deps, view, job);
+  for (const { id, dataset } of listJobInputDatasets(view, job, createConvertedInputLookup(conversions))) {
+    const content = dataset && getDatasetContent(view, dataset);
+    const main = getPrimaryFile(content);
     if (content === undefined || main === undefined) continue;
     inputBlobs[id] = main.id;
-    const extra = content.files.filter(({ role, path }) => role === 'extra' && staysInside(path));
+    const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
     if (extra.length === 0 && main.linked === undefined) continue;
     // Link the input under a standard name. Tools expect extra files in a folder named after the main file, and a
     // linked file's own name could contain shell syntax.
-    const file = `${runPaths(run.folder).inputs}/dataset_${id}.dat`;
+    const file = `${getRunFolderPaths(run.folder).inputs}/dataset_${id}.dat`;
     linked.set(id, file);
     if (main.linked) {
       const { size, changedAt } = main.linked;
@@ -129,22 +140,24 @@ export async function prepareRun(
       linkedFiles.push(target);
       links.push({ path: file, target, stays: { size, changedAt, name: dataset?.name ?? id } });
     } else links.push({ path: file, target: blobs.path(main.id) });
-    for (const one of extra) links.push({ path: `${filesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
+    for (const one of extra)
+      links.push({ path: `${extraFilesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
   }
-  const digests = runDigests(view, tool, job.params);
-  const submitted = currentJob(loaded(tool), { state: job.params, inputs: job.inputs });
-  const known = toolContext(view, job.history, { blobs, tables });
-  const { job: expanded, context } = asConverted(view, submitted, known, conversions);
+  const digests = computeJobCacheDigests(view, tool, job.params);
+  const submitted = migrateJobParameters(asLoadedTool(tool), { state: job.params, inputs: job.inputs });
+  const known = createToolContext(view, job.history, { blobs, tables });
+  const { job: expanded, context } = applyFinishedConversions(view, submitted, known, conversions);
   // Validate again: validators, columns and options could not inspect unfinished or deferred data at submission.
   const errors = Object.entries(
     (Object.keys(job.inputs).length > 0 && toolbox.expand?.(tool, expanded.state, context).errors) || {},
   );
-  const unrelated = errors.length > 0 ? toolbox.expand?.(tool, expanded.state, withoutContents(context)).errors : {};
+  const unrelated =
+    errors.length > 0 ? toolbox.expand?.(tool, expanded.state, maskDatasetContents(context)).errors : {};
   const invalid = errors.find(([path]) => unrelated?.[path] === undefined);
   if (invalid) throw new Error(`The input data is not valid for the parameter ${invalid[0]}. ${invalid[1]}`);
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
-  const recordedNames = new Map(Object.keys(job.outputs).map((name) => [currentOutput(tool, name), name]));
+  const recordedNames = new Map(Object.keys(job.outputs).map((name) => [migrateOutputName(tool, name), name]));
   const files: Parameters<Toolbox['prepare']>[3] = {
     inputPath: (dataset) => {
       const blob = inputBlobs[dataset];
@@ -155,11 +168,11 @@ export async function prepareRun(
     now: job.createdAt,
     linkTarget: (path) => links.find((link) => link.path === path)?.target,
     plan,
-    workFolder: runPaths(run.folder).working,
+    workFolder: getRunFolderPaths(run.folder).working,
     // Templates see a metadata file as a path, for example `$input.metadata.bam_index`.
     metadataPath: (dataset, name) => {
       const record = view.get('dataset', dataset);
-      const files = (record && contentOf(view, record)?.files) ?? [];
+      const files = (record && getDatasetContent(view, record)?.files) ?? [];
       const blob = files.find(({ role, path }) => role === 'metadata' && path === name)?.blob;
       return blob === undefined ? undefined : blobs.path(blob);
     },
@@ -169,13 +182,15 @@ export async function prepareRun(
     (await toolbox.evaluate?.(tool, expanded, context, { ...files, cores, memoryMb })) ??
     toolbox.prepare(tool, expanded, context, files);
   // A template may read an unrecorded data table row if its key comes from an input that was unfinished at submission.
-  const [unforeseen] = looksUpLines(tool) ? otherLinesIn(command, recorded.read, job.references ?? []) : [];
+  const [unforeseen] = hasTemplateTableLookups(tool)
+    ? findUnpinnedTableRows(command, recorded.read, job.references ?? [])
+    : [];
   if (unforeseen && isLoan)
     throw new Error(
       `the job reads the reference data "${unforeseen.key}" (${unforeseen.table}), which was not recorded at submission`,
     );
-  const outputs = Object.keys(job.outputs).map((name): RunOutput => {
-    const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(currentOutput(tool, name)) ?? {};
+  const outputs = Object.keys(job.outputs).map((name): RunOutputSpec => {
+    const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(migrateOutputName(tool, name)) ?? {};
     const record = view.get('dataset', job.outputs[name] ?? '');
     return {
       name,
@@ -200,13 +215,13 @@ export async function prepareRun(
       };
     });
   const commandLine = command.commandLine ?? command.script;
-  const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads, ...linkedFiles]);
+  const { place, setUp: ofPrograms } = resolveRunEnvironment(deps.programs, tool, command, [...reads, ...linkedFiles]);
   const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment: destination?.env ?? {} };
   const isolation = place === undefined && run.batch === undefined ? await deps.isolation?.of(needs) : undefined;
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
   const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
-  const work: RunWork = {
+  const work: RunWorkload = {
     kind: 'command',
     command,
     ...(job.validates ? { validates: true } : {}),
@@ -220,12 +235,12 @@ export async function prepareRun(
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
   return {
-    spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
+    spec: adaptSpecForInteractiveTool({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row.
     digests: unforeseen ? undefined : digests,
-    programs: programsUsed(deps.programs, tool),
+    programs: describeProgramsUsed(deps.programs, tool),
   };
 }
 
@@ -244,6 +259,6 @@ function trackTableReads(all: ToolContextDeps['tables']): { tables: ToolContextD
   return { tables: { table, file }, asked };
 }
 
-export function outputsOf({ work }: RunSpec): RunOutput[] {
+export function getDeclaredRunOutputs({ work }: RunSpec): RunOutputSpec[] {
   return work.kind === 'command' ? work.outputs : work.items.flatMap(({ output, place }) => (place ? [] : [output]));
 }

@@ -1,17 +1,22 @@
 /** Decides whether a job's inputs are ready, from the account view and this node's blobs. Has no side effects. */
-import type { Content, LinkedFile } from '../../../protocol/account/entries.js';
+import type { DatasetContent, LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
-import { contentOf, hidOf } from '../../../protocol/account/records.js';
+import { getDatasetContent, getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { collectionsIn, populationOf } from '../../data/collections/places.js';
-import { ownLengths } from '../../data/datasets/genome-builds.js';
-import { genomeBuildOf } from '../../toolbox/dataset-facts.js';
-import { type Converted, cannotConvert, insteadOf, isFetch } from '../submit/conversions.js';
+import { getPopulatedState, iterateNestedCollections } from '../../data/collections/traversal.js';
+import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
+import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
+import {
+  type ConversionStatus,
+  conversionFailedError,
+  createConvertedInputLookup,
+  isDeferredDownload,
+} from '../submit/conversions.js';
 
-export type Readiness =
+export type InputReadiness =
   | { is: 'ready' }
   /** The job waits for the outcomes of `jobs`. */
-  | { is: 'waiting'; reason: string; jobs: string[]; convert?: (Converted & { is: 'absent' })[] }
+  | { is: 'waiting'; reason: string; jobs: string[]; convert?: (ConversionStatus & { is: 'absent' })[] }
   /** The inputs have finished, but their content must be fetched from other nodes. */
   | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
   /** An input failed, was deleted, or depends on another paused job. */
@@ -19,7 +24,7 @@ export type Readiness =
   /** The job can never run. */
   | { is: 'failed'; reason: string };
 
-export interface ReadinessFacts {
+export interface InputReadinessContext {
   /** PeerId of this node. */
   peerId: string;
   hasBlob(blob: string): boolean;
@@ -27,24 +32,24 @@ export interface ReadinessFacts {
   /** The reason that a paused job shows. */
   whyPaused?(job: string): string | undefined;
   /** Returns the datatype conversions that the job needs. Called once all inputs have finished. */
-  conversions?(job: JobRecord): Converted[];
+  conversions?(job: JobRecord): ConversionStatus[];
 }
 
 const LIST_MAX = 3;
 const FIRST_CAUSE = '. First cause: ';
 
-export function readiness(view: AccountView, job: JobRecord, context: ReadinessFacts): Readiness {
+export function checkInputReadiness(view: AccountView, job: JobRecord, context: InputReadinessContext): InputReadiness {
   const waiting: DatasetRecord[] = [];
   const paused: DatasetRecord[] = [];
   const failed: DatasetRecord[] = [];
   const deleted: DatasetRecord[] = [];
-  const unfilled = unfilledCollections(view, job);
-  for (const { id, dataset } of inputDatasets(view, job)) {
+  const unfilled = checkCollectionsPopulated(view, job);
+  for (const { id, dataset } of listJobInputDatasets(view, job)) {
     if (dataset === undefined) return { is: 'failed', reason: `An input of this job (${id}) does not exist.` };
     if (dataset.purged) {
       return { is: 'failed', reason: `${named(dataset)} was deleted before the job started.` };
     }
-    const content = contentOf(view, dataset);
+    const content = getDatasetContent(view, dataset);
     if (dataset.deleted) deleted.push(dataset);
     else if (content === undefined) {
       if (dataset.job !== undefined && context.isPaused(dataset.job)) paused.push(dataset);
@@ -81,20 +86,20 @@ export function readiness(view: AccountView, job: JobRecord, context: ReadinessF
     return { is: 'waiting', reason: `waiting for ${list(waiting, false)}`, jobs: jobsOf(waiting) };
   }
   const conversions = context.conversions?.(job) ?? [];
-  const remote = staysElsewhere(view, job, conversions, context.peerId);
+  const remote = findRemoteLinkedInput(view, job, conversions, context.peerId);
   if (remote) {
     const reason = `${named(remote.dataset)} is a linked file at ${remote.linked.nodeName}; the job can only run on that node`;
     return { is: 'paused', reason, jobs: [] };
   }
   const unconverted = checkConversions(conversions);
   if (unconverted) return unconverted;
-  const lengthsOf = ownLengths(view);
+  const lengthsOf = createCustomBuildLookup(view);
   const sizes = new Map<string, number>();
-  const absent = inputDatasets(view, job, insteadOf(conversions)).flatMap(({ dataset }) => {
+  const absent = listJobInputDatasets(view, job, createConvertedInputLookup(conversions)).flatMap(({ dataset }) => {
     if (dataset === undefined) return [];
-    const content = contentOf(view, dataset);
+    const content = getDatasetContent(view, dataset);
     // Fetch a custom build's chromosome lengths too, or a tool would treat the build as having no chromosomes.
-    const lengths = lengthsOf(genomeBuildOf({ record: dataset, content }));
+    const lengths = lengthsOf(getEffectiveGenomeBuild({ record: dataset, content }));
     const needed = [...(content?.files ?? []).map(({ blob }) => blob), ...(lengths === undefined ? [] : [lengths])];
     const blobs = needed.filter((blob) => !context.hasBlob(blob));
     if (blobs.length === 0) return [];
@@ -117,23 +122,23 @@ export function readiness(view: AccountView, job: JobRecord, context: ReadinessF
 }
 
 /** Returns a linked input that only another node can read. Ignores inputs whose conversion is already in progress. */
-export function staysElsewhere(
+export function findRemoteLinkedInput(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,
-  conversions: readonly Converted[],
+  conversions: readonly ConversionStatus[],
   peerId: string,
 ): { dataset: DatasetRecord; linked: LinkedFile } | undefined {
   const converting = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
-  for (const { id, dataset } of inputDatasets(view, job, insteadOf(conversions))) {
-    const linked = dataset && contentOf(view, dataset)?.linked;
+  for (const { id, dataset } of listJobInputDatasets(view, job, createConvertedInputLookup(conversions))) {
+    const linked = dataset && getDatasetContent(view, dataset)?.linked;
     if (linked && linked.node !== peerId && !converting.has(id)) return { dataset, linked };
   }
   return undefined;
 }
 
-function checkConversions(conversions: readonly Converted[]): Readiness | undefined {
+function checkConversions(conversions: readonly ConversionStatus[]): InputReadiness | undefined {
   for (const one of conversions) {
-    if (one.is === 'failed') return { is: 'failed', reason: describeError(cannotConvert(one, one.reason)) };
+    if (one.is === 'failed') return { is: 'failed', reason: describeError(conversionFailedError(one, one.reason)) };
   }
   const open = conversions.filter(({ is }) => is !== 'made');
   const [first] = open;
@@ -141,7 +146,7 @@ function checkConversions(conversions: readonly Converted[]): Readiness | undefi
   const sources = new Map(open.map(({ source: { record } }) => [record.id, record]));
   return {
     is: 'waiting',
-    reason: `waiting for ${list([...sources.values()], false)} to be ${isFetch(first) ? 'fetched' : `converted to ${first.to}`}`,
+    reason: `waiting for ${list([...sources.values()], false)} to be ${isDeferredDownload(first) ? 'fetched' : `converted to ${first.to}`}`,
     // Wait only for the last conversion. They run in order, so this avoids re-checking the job after each one.
     jobs: open.slice(-1).map(({ job }) => job),
     convert: open.filter((one) => one.is === 'absent'),
@@ -149,13 +154,16 @@ function checkConversions(conversions: readonly Converted[]): Readiness | undefi
 }
 
 /** Returns a waiting or paused state if an input collection is not populated yet or failed to populate. */
-export function unfilledCollections(view: AccountView, job: Pick<JobRecord, 'inputs'>): Readiness | undefined {
+export function checkCollectionsPopulated(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+): InputReadiness | undefined {
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const record = kind === 'collection' ? view.get('collection', id) : undefined;
-    const population = record && populationOf(view, record);
+    const population = record && getPopulatedState(view, record);
     if (record === undefined || population === undefined || population.is === 'ok') continue;
-    const jobs = [...collectionsIn(view, record)].flatMap((one) => one.job ?? []);
-    const named = `collection ${hidOf(record)}`;
+    const jobs = [...iterateNestedCollections(view, record)].flatMap((one) => one.job ?? []);
+    const named = `collection ${getHistoryItemNumber(record)}`;
     return population.is === 'new'
       ? { is: 'waiting', reason: `waiting for ${named}`, jobs }
       : { is: 'paused', reason: `${named} could not be created: ${population.reason}`, jobs };
@@ -166,7 +174,7 @@ export function unfilledCollections(view: AccountView, job: Pick<JobRecord, 'inp
 /**
  * Returns every dataset that the job reads, including collection elements. `instead` maps an input to its substitute.
  */
-export function inputDatasets(
+export function listJobInputDatasets(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,
   instead: (path: string, dataset: string) => string | undefined = () => undefined,
@@ -192,7 +200,7 @@ export function inputDatasets(
   return Array.from(found, ([id, dataset]) => ({ id, dataset }));
 }
 
-function isUsable(content: Content): boolean {
+function isUsable(content: DatasetContent): boolean {
   return content.state === 'ok' || content.state === 'empty' || content.state === 'failed_metadata';
 }
 
@@ -201,11 +209,11 @@ function jobsOf(datasets: readonly DatasetRecord[]): string[] {
 }
 
 function named(dataset: DatasetRecord): string {
-  return `Dataset ${hidOf(dataset)} (${dataset.name})`;
+  return `Dataset ${getHistoryItemNumber(dataset)} (${dataset.name})`;
 }
 
 function list(datasets: readonly DatasetRecord[], capital = true): string {
-  const numbers = datasets.slice(0, LIST_MAX).map((dataset) => String(hidOf(dataset)));
+  const numbers = datasets.slice(0, LIST_MAX).map((dataset) => String(getHistoryItemNumber(dataset)));
   const more = datasets.length - numbers.length;
   const word = datasets.length === 1 ? 'ataset' : 'atasets';
   return `${capital ? 'D' : 'd'}${word} ${numbers.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;

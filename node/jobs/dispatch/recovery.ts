@@ -5,42 +5,42 @@
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { makeFolders } from '../../../protocol/runtime/folders.js';
-import { sweep } from '../handler/process-sweep.js';
+import { createFoldersDurably } from '../../../protocol/runtime/folders.js';
+import { killRunProcesses } from '../handler/process-sweep.js';
 import {
-  damageOfRun,
-  type KeptRun,
-  keptRunsIn,
+  describeRunCorruption,
+  listRunFolders,
+  listSavedRuns,
   removeStagedInputs,
-  runFoldersIn,
-  stateFolder,
+  runStateFolder,
+  type SavedRun,
 } from '../handler/run-state.js';
-import { type AcrossHomes, withElsewhereNamed } from '../handover/across-homes.js';
-import type { Outbox } from '../handover/outbox.js';
-import { giveBackWaiting, type JobSide } from '../lending/job-side.js';
-import { viewOfLoan } from '../lending/loan.js';
-import type { JobNote } from '../queue/queue.js';
-import type { Executor } from '../run-spec.js';
-import { removeFence } from '../runners/bounds.js';
-import { filesHere, type Spool, uploadedPaths } from '../submit/spool.js';
+import { type JobHandover, resolveRemoteExecutor } from '../handover/job-handover.js';
+import type { JobOutcomeOutbox } from '../handover/outbox.js';
+import { type JobComponents, returnWaitingJobsToBorrowers } from '../lending/job-side.js';
+import { getLoanAccountView } from '../lending/loan.js';
+import type { JobQueueRecord } from '../queue/queue.js';
+import type { JobExecutor } from '../run-spec.js';
+import { removeRunCgroups } from '../runners/resource-limits.js';
+import { type PastedTextSpool, rebaseUploadPaths, uploadedPaths } from '../submit/spool.js';
 
-export interface RecoveryDeps extends JobSide {
-  across: Pick<AcrossHomes, 'adopt' | 'reclaim'>;
-  executor: Pick<Executor, 'follow' | 'free' | 'slots'>;
-  outbox: Pick<Outbox, 'start'>;
-  spool: Pick<Spool, 'open'>;
+export interface JobRecoveryDeps extends JobComponents {
+  across: Pick<JobHandover, 'adopt' | 'reclaim'>;
+  executor: Pick<JobExecutor, 'follow' | 'free' | 'slots'>;
+  outbox: Pick<JobOutcomeOutbox, 'start'>;
+  spool: Pick<PastedTextSpool, 'open'>;
 }
 
-export class Recovery {
+export class JobRecovery {
   constructor(
-    private readonly deps: RecoveryDeps,
+    private readonly deps: JobRecoveryDeps,
     private readonly options: { dataFolder: string; jobsFolder: string },
   ) {}
 
   async run(): Promise<void> {
     const folder = resolve(this.options.dataFolder);
     const notes = (await this.deps.queue.load()).map((note) =>
-      note.fetch === undefined ? note : { ...note, fetch: filesHere(note.fetch, folder) },
+      note.fetch === undefined ? note : { ...note, fetch: rebaseUploadPaths(note.fetch, folder) },
     );
     const runs = await this.findRuns(notes);
     await this.clearLeftovers(notes, [...runs.values()]);
@@ -49,14 +49,14 @@ export class Recovery {
     // Recover running jobs first, so that they occupy their slots before other jobs can start.
     const [running, others] = [notes.filter(({ job }) => runs.has(job)), notes.filter(({ job }) => !runs.has(job))];
     for (const note of [...running, ...others]) {
-      const view = viewOfLoan(note) ?? (await this.deps.log.view(note.account));
+      const view = getLoanAccountView(note) ?? (await this.deps.log.view(note.account));
       const record = view.get('job', note.job);
-      const item = this.deps.keeper.track(withElsewhereNamed(note, record), record);
+      const item = this.deps.keeper.track(resolveRemoteExecutor(note, record), record);
       const run = runs.get(note.job);
       if (run !== undefined && record !== undefined) this.deps.keeper.follow(item, run, view, record);
       else if (note.loan === undefined) this.deps.keeper.consider(item, view);
     }
-    giveBackWaiting(this.deps, 'that node was restarted');
+    returnWaitingJobsToBorrowers(this.deps, 'that node was restarted');
     if (runs.size > 0) this.deps.logger.info({ runs: runs.size }, 'reattached to runs from before the restart');
     this.deps.background.run('adopting jobs without a queue record', (signal) => this.adoptAll(signal));
   }
@@ -78,14 +78,14 @@ export class Recovery {
   }
 
   /** Returns, by job id, the runs on disk that are this node's latest attempt of an unfinished job. */
-  private async findRuns(notes: readonly JobNote[]): Promise<Map<string, KeptRun>> {
-    const found = new Map<string, KeptRun>();
+  private async findRuns(notes: readonly JobQueueRecord[]): Promise<Map<string, SavedRun>> {
+    const found = new Map<string, SavedRun>();
     if (this.deps.executor.follow === undefined) return found;
     const byJob = new Map(notes.map((note) => [note.job, note]));
-    for (const run of keptRunsIn(this.options.jobsFolder)) {
+    for (const run of listSavedRuns(this.options.jobsFolder)) {
       const { job, attempt } = run.spec;
       const note = byJob.get(job);
-      const view = note && (viewOfLoan(note) ?? (await this.deps.log.view(note.account)));
+      const view = note && (getLoanAccountView(note) ?? (await this.deps.log.view(note.account)));
       const attempts = view?.get('job', job)?.attempts;
       const isLast = Object.entries(attempts ?? {}).every(
         ([number, { executor }]) => executor !== this.deps.self || Number(number) <= attempt,
@@ -95,22 +95,25 @@ export class Recovery {
     return found;
   }
 
-  private async clearLeftovers(notes: readonly JobNote[], runs: readonly KeptRun[]): Promise<void> {
-    await makeFolders(this.options.jobsFolder, 0o700);
+  private async clearLeftovers(notes: readonly JobQueueRecord[], runs: readonly SavedRun[]): Promise<void> {
+    await createFoldersDurably(this.options.jobsFolder, 0o700);
     const folders = runs.map(({ spec }) => spec.folder);
-    const kept = new Set(folders.flatMap((folder) => [folder, stateFolder(folder)]).map((folder) => basename(folder)));
+    const kept = new Set(
+      folders.flatMap((folder) => [folder, runStateFolder(folder)]).map((folder) => basename(folder)),
+    );
     // Preserve the shared HOME folder, which running tools may be using.
     if (runs.length > 0) kept.add('home');
-    for (const folder of runFoldersIn(this.options.jobsFolder)) {
+    for (const folder of listRunFolders(this.options.jobsFolder)) {
       if (folders.includes(folder)) continue;
       await removeStagedInputs(folder).catch((err: unknown) => {
         this.deps.logger.warn({ folder, err }, 'failed to remove the staged inputs of an earlier job');
       });
-      const reason = damageOfRun(folder);
+      const reason = describeRunCorruption(folder);
       if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'cannot reattach to a run, killing it');
     }
-    const ended = sweep(this.options.jobsFolder, folders);
-    for (const { spec } of keptRunsIn(this.options.jobsFolder)) if (!folders.includes(spec.folder)) removeFence(spec);
+    const ended = killRunProcesses(this.options.jobsFolder, folders);
+    for (const { spec } of listSavedRuns(this.options.jobsFolder))
+      if (!folders.includes(spec.folder)) removeRunCgroups(spec);
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'killed leftover job processes from before the restart');
     for (const name of await readdir(this.options.jobsFolder)) {
       if (name === 'spool' || kept.has(name)) continue;

@@ -1,22 +1,22 @@
 /** Applies the administrator's routing rules (routing/) to jobs, and converts the result to a run's resources. */
 
-import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
-import { allowedSources } from '../../data/file-sources/file-sources.js';
-import type { Destination } from '../destination.js';
-import { type JobFacts, type Resubmission, type Route, Routing } from '../routing/routing.js';
+import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
+import { filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
+import type { JobDestination } from '../destination.js';
+import { type JobRoutingInput, type JobRoutingResult, JobRoutingRules, type Resubmission } from '../routing/routing.js';
 import type { RunLimits, RunResult, RunSpec } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
-import { inputDatasets } from './readiness.js';
+import { listJobInputDatasets } from './readiness.js';
 
-export interface RouterDeps {
+export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
-  routing?: Routing;
+  routing?: JobRoutingRules;
   /** The names of an account's roles and groups at this node. */
   belongsTo?: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
   executor: { slots(): number };
 }
 
-export interface RouterOptions {
+export interface JobRouterOptions {
   /** Number of cores announced to a job when no rule sets it. */
   cores: number;
   memoryMb: number;
@@ -24,27 +24,27 @@ export interface RouterOptions {
 }
 
 /** The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. */
-export type Lane = 'local' | 'upload' | 'batch';
+export type JobSlotKind = 'local' | 'upload' | 'batch';
 
-export type Provision = Pick<RunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
+export type RunResources = Pick<RunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
 
-export class Router {
-  private readonly withoutRules: Routing;
+export class JobRouter {
+  private readonly withoutRules: JobRoutingRules;
 
   constructor(
-    private readonly deps: RouterDeps,
-    private readonly options: RouterOptions,
+    private readonly deps: JobRouterDeps,
+    private readonly options: JobRouterOptions,
   ) {
     const { cores, limits } = options;
     const defaults = { cores, memoryMb: limits.memoryMbMax ?? null, walltimeMs: limits.walltimeMs };
-    this.withoutRules = Routing.none(defaults);
+    this.withoutRules = JobRoutingRules.none(defaults);
   }
 
-  private get routing(): Routing {
+  private get routing(): JobRoutingRules {
     return this.deps.routing ?? this.withoutRules;
   }
 
-  route(view: AccountView, job: JobRecord, note?: TrackedJob['note']): Route {
+  route(view: AccountView, job: JobRecord, note?: TrackedJob['note']): JobRoutingResult {
     if (!this.routing.isEmpty) return this.routing.route(this.buildRoutingInput(view, job, note));
     return {
       is: 'placed',
@@ -54,8 +54,8 @@ export class Router {
   }
 
   /** Sets the kind and number of slots that the job needs. Must not be called while the job is in the queue. */
-  place(item: TrackedJob, destination: Destination | undefined): void {
-    const lane: Lane = destination === undefined ? 'upload' : destination.runner === 'local' ? 'local' : 'batch';
+  place(item: TrackedJob, destination: JobDestination | undefined): void {
+    const lane: JobSlotKind = destination === undefined ? 'upload' : destination.runner === 'local' ? 'local' : 'batch';
     const cores = Math.ceil(destination?.cores ?? 1);
     // A job that needs more cores than the machine has takes all slots.
     const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined ? 1 : cores;
@@ -63,7 +63,7 @@ export class Router {
     Object.assign(item, { destination, lane, cost, claim: destination?.claim });
   }
 
-  provision(item: TrackedJob): Provision {
+  provision(item: TrackedJob): RunResources {
     const { destination, cost = 1 } = item;
     const { cores, memoryMb } = this.options;
     const limits = this.limitsOf(item);
@@ -76,7 +76,9 @@ export class Router {
       cores: given,
       memoryMb: memoryMbMax ?? memoryMb * Math.min(given, this.deps.executor.slots()),
       limits: {
-        ...{ ...limits, walltimeMs, coresMax: destination.cores },
+        ...limits,
+        walltimeMs,
+        coresMax: destination.cores,
         ...(memoryMbMax === undefined ? {} : { memoryMbMax }),
         ...(outputBytesMax === null ? {} : { outputBytesMax }),
       },
@@ -107,14 +109,16 @@ export class Router {
     const { limits } = this.options;
     if (note.fetch === undefined) return limits;
     const user = this.deps.belongsTo?.(account) ?? { groups: [] };
-    return { ...limits, fileSources: allowedSources(limits.fileSources ?? [], user) };
+    return { ...limits, fileSources: filterAllowedFileSources(limits.fileSources ?? [], user) };
   }
 
-  private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobFacts {
+  private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {
     const { account } = view;
     const { email = '', username = '' } = view.get('account', account) ?? {};
     const { roles = [], groups = [] } = this.deps.belongsTo?.(account) ?? {};
-    const sizes = inputDatasets(view, job).map(({ dataset }) => (dataset && contentOf(view, dataset)?.size) ?? 0);
+    const sizes = listJobInputDatasets(view, job).map(
+      ({ dataset }) => (dataset && getDatasetContent(view, dataset)?.size) ?? 0,
+    );
     return {
       job: job.id,
       tool: { id: job.tool, version: job.toolVersion },

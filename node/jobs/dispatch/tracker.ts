@@ -3,33 +3,33 @@
  * is event-driven: a new outcome or blob wakes the jobs that wait for it.
  */
 
-import { isUnable } from '../../../protocol/account/outcome-rank.js';
+import { wasUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { Applied } from '../../../protocol/log/account-log.js';
-import { nextTurn, sleep } from '../../../protocol/runtime/clock.js';
+import type { EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
+import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
-import { expressionEvaluator } from '../collection-ops/expression-job.js';
-import type { KeptRun } from '../handler/run-state.js';
-import type { ElsewhereJob } from '../handover/remote-runs.js';
-import { RestedLenders } from '../lending/failed-runs.js';
-import { viewOfLoan } from '../lending/loan.js';
-import { Prospects } from '../queue/prospects.js';
-import type { JobNote } from '../queue/queue.js';
-import { Waiters } from '../queue/waiters.js';
+import { getJobState, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import { createExpressionEvaluator } from '../collection-ops/expression-job.js';
+import type { SavedRun } from '../handler/run-state.js';
+import type { RemoteJob } from '../handover/remote-runs.js';
+import { LenderCooldowns } from '../lending/failed-runs.js';
+import { getLoanAccountView } from '../lending/loan.js';
+import type { JobQueueRecord } from '../queue/queue.js';
+import { QueueStatusReporter } from '../queue/queue-status.js';
+import { WaitingJobIndex } from '../queue/waiters.js';
 import { ConversionSubmitter } from '../submit/conversion-submitter.js';
-import { conversionsFor } from '../submit/conversions.js';
-import { newTracked, type Phase, stateOf, type TrackedJob } from '../tracked.js';
-import { Dispatcher, type DispatcherDeps, type DispatcherOptions } from './dispatcher.js';
-import { EarlyStart } from './early-start.js';
-import { JobNeeds } from './job-needs.js';
-import { OperationJobs } from './operation-jobs.js';
-import { type Place, placeOf } from './placement.js';
+import { getRequiredConversions } from '../submit/conversions.js';
+import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../tracked.js';
+import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
+import { EarlyJobStarter } from './early-start.js';
+import { JobRequirementWatcher } from './job-needs.js';
+import { CollectionOperationJobs } from './operation-jobs.js';
+import { decideJobScheduling, type SchedulingDecision } from './placement.js';
 
-export interface KeeperDeps extends DispatcherDeps {
+export interface JobTrackerDeps extends JobDispatcherDeps {
   store: Store;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
@@ -40,12 +40,12 @@ export interface KeeperDeps extends DispatcherDeps {
   onGaveUp: (account: string, job: string, reason: string) => void;
 }
 
-export interface KeeperOptions extends DispatcherOptions {
+export interface JobTrackerOptions extends JobDispatcherOptions {
   retryMs: number;
   retryMaxMs: number;
 }
 
-export interface JobChange {
+export interface JobStateChange {
   account: string;
   job: string;
   state: JobState;
@@ -55,32 +55,32 @@ export interface JobChange {
 const REROUTE_BATCH_SIZE = 200;
 const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
 
-export class Keeper {
-  readonly dispatcher: Dispatcher;
-  readonly early: EarlyStart;
-  readonly needs: JobNeeds;
-  readonly restedLenders: RestedLenders;
-  readonly prospects: Prospects;
-  readonly operations: OperationJobs;
+export class JobTracker {
+  readonly dispatcher: JobDispatcher;
+  readonly early: EarlyJobStarter;
+  readonly needs: JobRequirementWatcher;
+  readonly restedLenders: LenderCooldowns;
+  readonly prospects: QueueStatusReporter;
+  readonly operations: CollectionOperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
   /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
-  readonly accepting = new Set<readonly JobNote[]>();
+  readonly accepting = new Set<readonly JobQueueRecord[]>();
   readonly forgotten = new Listeners<TrackedJob>();
   private readonly table = new Map<string, TrackedJob>();
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
   private readonly conversions: ConversionSubmitter;
-  private readonly waiters = new Waiters();
-  private readonly listeners = new Listeners<JobChange>();
+  private readonly waiters = new WaitingJobIndex();
+  private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
   private runningCount = 0;
 
   constructor(
-    private readonly deps: KeeperDeps,
-    private readonly options: KeeperOptions,
+    private readonly deps: JobTrackerDeps,
+    private readonly options: JobTrackerOptions,
   ) {
-    this.dispatcher = new Dispatcher(deps, options, {
+    this.dispatcher = new JobDispatcher(deps, options, {
       moved: (...change) => this.move(...change),
       mayRun: (item, view) => this.placeOf(item, view).in === 'queue',
       verifyInputs: (item) => this.verifyInputs(item),
@@ -90,16 +90,18 @@ export class Keeper {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
-    this.needs = new JobNeeds(deps);
-    this.restedLenders = new RestedLenders(deps);
-    this.early = new EarlyStart({ ...deps, keeper: this, dispatcher: this.dispatcher });
+    this.needs = new JobRequirementWatcher(deps);
+    this.restedLenders = new LenderCooldowns(deps);
+    this.early = new EarlyJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
-    this.operations = new OperationJobs(
-      { ...deps, evaluate: expressionEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
+    this.operations = new CollectionOperationJobs(
+      { ...deps, evaluate: createExpressionEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
       options,
     );
-    this.prospects = new Prospects({
-      ...{ queue: deps.queue, clock: deps.clock, runTimes: this.dispatcher.runTimes },
+    this.prospects = new QueueStatusReporter({
+      queue: deps.queue,
+      clock: deps.clock,
+      runTimes: this.dispatcher.runTimes,
       running: () => this.dispatcher.running(),
       slots: () => deps.executor.slots(),
       hindrance: () => this.blockedReason(),
@@ -137,7 +139,7 @@ export class Keeper {
   }
 
   /** Returns the jobs whose run or uploaded files are on another node. */
-  jobsElsewhere(): ElsewhereJob[] {
+  jobsElsewhere(): RemoteJob[] {
     const known = [...this.remoteJobs].filter(([item]) => !item.isOffered);
     return known.map(([{ account, job, note, lender }, peer]) => ({
       account,
@@ -170,18 +172,18 @@ export class Keeper {
     return this.runningCount === 0 && this.deps.executor.free() === 0 ? 'no job handler is ready' : undefined;
   }
 
-  onChange(listener: (change: JobChange) => void): () => void {
+  onChange(listener: (change: JobStateChange) => void): () => void {
     return this.listeners.add(listener);
   }
 
   /** Starts tracking a job. `isReserved` means that the job already counts against the queue's capacity. */
-  track(note: JobNote, record: JobRecord | undefined, isReserved = false): TrackedJob {
+  track(note: JobQueueRecord, record: JobRecord | undefined, isReserved = false): TrackedJob {
     const known = this.table.get(note.job);
     if (known !== undefined) return known;
     const attempts = Object.entries(record?.attempts ?? {});
     const attempt = Math.max(0, ...attempts.map(([number]) => Number(number)));
     const here = attempts.filter(([, { executor }]) => executor === this.options.executor).length;
-    const item = newTracked(note, { attempt, crashes: Math.max(0, here - note.forgiven) });
+    const item = createTrackedJob(note, { attempt, crashes: Math.max(0, here - note.forgiven) });
     this.table.set(note.job, item);
     if (note.loan !== undefined) this.loans.add(item);
     if (!isReserved) this.deps.queue.admit(1);
@@ -189,7 +191,7 @@ export class Keeper {
   }
 
   /** Reattaches to a run from before the restart, and kills it if the job was cancelled or finished by another node. */
-  follow(item: TrackedJob, run: KeptRun, view: AccountView, record: JobRecord): void {
+  follow(item: TrackedJob, run: SavedRun, view: AccountView, record: JobRecord): void {
     const { cancelled, outcome } = record;
     const { router } = this.dispatcher;
     const route = router.route(view, record, item.note);
@@ -197,13 +199,13 @@ export class Keeper {
     item.tool = record.tool;
     item.attempt = run.spec.attempt;
     this.dispatcher.follow(item, run);
-    if (outcome !== undefined && !isUnable(outcome)) this.dispatcher.overtake(item);
+    if (outcome !== undefined && !wasUnableToRun(outcome)) this.dispatcher.overtake(item);
     else if (cancelled) this.dispatcher.cancel(item);
   }
 
   /** Re-evaluates a job that is not dispatched and moves it to the right phase. `why` is shown while it is queued. */
   consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
-    const view = viewOfLoan(item.note) ?? ofAccount;
+    const view = getLoanAccountView(item.note) ?? ofAccount;
     this.needs.completeDigests(item, view.get('job', item.job));
     if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operations.isWriting(item.job))
       return;
@@ -286,8 +288,13 @@ export class Keeper {
     );
   }
 
-  placeOf(item: TrackedJob, view: AccountView, record = view.get('job', item.job), needed?: Set<string>): Place {
-    return placeOf(item, record, view, {
+  placeOf(
+    item: TrackedJob,
+    view: AccountView,
+    record = view.get('job', item.job),
+    needed?: Set<string>,
+  ): SchedulingDecision {
+    return decideJobScheduling(item, record, view, {
       peerId: this.options.executor,
       isHome: item.note.loan !== undefined || this.isHome(item.account),
       hasBlob: (blob) => {
@@ -301,7 +308,11 @@ export class Keeper {
       conversions: (job) => {
         const { toolbox, blobs, tables, programs, capabilities } = this.deps;
         // A converter whose programs are missing waits like any other job.
-        return conversionsFor({ toolbox, blobs, tables, programs: capabilities ? undefined : programs }, view, job);
+        return getRequiredConversions(
+          { toolbox, blobs, tables, programs: capabilities ? undefined : programs },
+          view,
+          job,
+        );
       },
     });
   }
@@ -310,13 +321,13 @@ export class Keeper {
   async verifyInputs(item: TrackedJob): Promise<boolean> {
     const { log, blobs, background } = this.deps;
     const needed = new Set<string>();
-    this.placeOf(item, viewOfLoan(item.note) ?? (await log.view(item.account)), undefined, needed);
+    this.placeOf(item, getLoanAccountView(item.note) ?? (await log.view(item.account)), undefined, needed);
     let isIntact = true;
     for (const blob of needed) if ((await blobs.verify?.(blob, 'job', background.signal)) === false) isIntact = false;
     return isIntact;
   }
 
-  move(item: TrackedJob, phase: Phase, reason: string, isHindered = false): void {
+  move(item: TrackedJob, phase: JobPhase, reason: string, isHindered = false): void {
     const before = item.phase;
     if (phase === before && reason === item.reason) return;
     item.phase = phase;
@@ -328,7 +339,7 @@ export class Keeper {
     item.reason = reason;
     item.isHindered = isHindered;
     this.runningCount += Number(isRunning(phase)) - Number(isRunning(before));
-    if (item.note.loan === undefined) this.emit(item.account, item.job, stateOf(phase, item.lender));
+    if (item.note.loan === undefined) this.emit(item.account, item.job, phaseToJobState(phase, item.lender));
     if (phase === 'paused' || before === 'paused') this.wake(this.waiters.of('job', item.job));
   }
 
@@ -343,7 +354,7 @@ export class Keeper {
     if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
   }
 
-  private onApplied({ account, entries, own }: Applied): void {
+  private onApplied({ account, entries, own }: EntriesAppliedEvent): void {
     const woken = new Set<string>();
     for (const { type, payload } of entries) {
       if (type === 'dataset.updated' || type === 'dataset.purged') {
@@ -354,7 +365,7 @@ export class Keeper {
       if (type === 'job.outcome') {
         this.restedLenders.ended(job, payload.state === 'ok');
         for (const waiter of this.waiters.of('job', job)) woken.add(waiter);
-        if (this.dispatcher.holds(job) && !isUnable(payload)) this.yieldTo(job, payload.executor);
+        if (this.dispatcher.holds(job) && !wasUnableToRun(payload)) this.yieldTo(job, payload.executor);
         else woken.add(job);
         if (this.isHome(account)) this.announce(account, job);
       } else if (type === 'job.pinned') {
@@ -384,7 +395,7 @@ export class Keeper {
       const item = this.table.get(job);
       if (item === undefined) continue;
       this.deps.background.run('re-evaluating a waiting job', async () => {
-        this.consider(item, viewOfLoan(item.note) ?? (await this.deps.log.view(item.account)));
+        this.consider(item, getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account)));
       });
     }
   }
@@ -396,7 +407,7 @@ export class Keeper {
   private announce(account: string, job: string): void {
     this.deps.background.run('announcing a finished job', async () => {
       const record = (await this.deps.log.view(account)).get('job', job);
-      if (record !== undefined) this.emit(account, job, jobState(record, this.local(job)));
+      if (record !== undefined) this.emit(account, job, getJobState(record, this.local(job)));
     });
   }
 
@@ -413,10 +424,10 @@ export class Keeper {
   placeAnew(): void {
     this.deps.background.run('rerouting jobs', async (signal) => {
       for (const [index, item] of [...this.table.values()].entries()) {
-        if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await nextTurn();
+        if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await yieldToEventLoop();
         if (signal.aborted) return;
         if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
-        const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
+        const view = getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account));
         if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
       }
     });
@@ -438,7 +449,11 @@ export class Keeper {
             const item = this.table.get(job);
             if (item && !item.isHindered) this.move(item, item.phase, `${item.reason}; ${NO_COPY}`, true);
           }
-          await sleep(this.deps.clock, pauseAfter(failures++, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
+          await sleep(
+            this.deps.clock,
+            getExponentialDelayMs(failures++, { firstMs: retryMs, mostMs: retryMaxMs }),
+            signal,
+          );
         }
       }
       this.waiters.finish(blob);
@@ -447,6 +462,6 @@ export class Keeper {
   }
 }
 
-function isRunning(phase: Phase): boolean {
+function isRunning(phase: JobPhase): boolean {
   return phase === 'starting' || phase === 'running' || phase === 'ending';
 }

@@ -5,16 +5,16 @@
  */
 
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { jobsMaking } from '../../data/collections/places.js';
-import type { Gone } from '../../data/datasets/deletion-listener.js';
-import { itemsIn } from '../../data/histories/item-walk.js';
+import { getProducingJobIds } from '../../data/collections/traversal.js';
+import type { DeletedItem } from '../../data/datasets/deletion-listener.js';
+import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
 
-export interface UnwantedJobsDeps {
+export interface OrphanedJobCancellerDeps {
   log: Pick<AccountLog, 'onApplied' | 'view'>;
   leases: LeaseSource;
   jobs: Pick<JobService, 'cancel'>;
@@ -23,12 +23,12 @@ export interface UnwantedJobsDeps {
 
 const TASK_NAME = 'cancelling jobs whose outputs were deleted';
 
-export class UnwantedJobs implements Part {
-  private readonly background: Background;
+export class OrphanedJobCanceller implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: UnwantedJobsDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: OrphanedJobCancellerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -44,12 +44,12 @@ export class UnwantedJobs implements Part {
   }
 
   /** Cancels the jobs that produce these deleted items, unless they have other outputs that are still wanted. */
-  deleted(account: string, items: readonly Gone[]): void {
+  deleted(account: string, items: readonly DeletedItem[]): void {
     // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
     this.background.run(TASK_NAME, async () => {
       const view = await this.deps.log.view(account);
-      const slices = new Slices(TASK_NAME);
+      const slices = new EventLoopYielder(TASK_NAME);
       const jobs = new Set<string>();
       await slices.each(items, (item) => {
         for (const job of affectedJobs(view, item)) jobs.add(job);
@@ -57,14 +57,14 @@ export class UnwantedJobs implements Part {
       for (const id of jobs) {
         if (slices.isDue()) await slices.pause();
         const job = view.get('job', id);
-        const reason = job && whyUnwanted(view, job);
+        const reason = job && getAutoCancelReason(view, job);
         if (reason !== undefined) await this.deps.jobs.cancel(account, id, reason);
       }
     });
   }
 }
 
-function deletedItemsIn({ type, payload }: Applied['entries'][number]): Gone[] {
+function deletedItemsIn({ type, payload }: EntriesAppliedEvent['entries'][number]): DeletedItem[] {
   const id = String(payload.id);
   if (type === 'dataset.purged') return [{ kind: 'dataset', id }];
   if (type === 'history.purged') return [{ kind: 'history', id }];
@@ -72,7 +72,7 @@ function deletedItemsIn({ type, payload }: Applied['entries'][number]): Gone[] {
 }
 
 /** Returns the jobs affected by the deletion of an item. */
-function affectedJobs(view: AccountView, { kind, id }: Gone): string[] {
+function affectedJobs(view: AccountView, { kind, id }: DeletedItem): string[] {
   switch (kind) {
     case 'dataset': {
       const job = view.get('dataset', id)?.job;
@@ -80,17 +80,19 @@ function affectedJobs(view: AccountView, { kind, id }: Gone): string[] {
     }
     case 'collection': {
       const collection = view.get('collection', id);
-      return collection === undefined ? [] : [...jobsMaking(view, collection)];
+      return collection === undefined ? [] : [...getProducingJobIds(view, collection)];
     }
     case 'history':
-      return [...itemsIn(view, id, 'collection')].flatMap((collection) => [...jobsMaking(view, collection)]);
+      return [...iterateHistoryRecords(view, id, 'collection')].flatMap((collection) => [
+        ...getProducingJobIds(view, collection),
+      ]);
     case 'account':
       return view.openJobs().map(({ id: job }) => job);
   }
 }
 
 /** Returns the reason to cancel the job, or undefined if it has finished or an output is still wanted. */
-export function whyUnwanted(view: AccountView, job: JobRecord): string | undefined {
+export function getAutoCancelReason(view: AccountView, job: JobRecord): string | undefined {
   if (job.outcome || job.cancelled) return undefined;
   if (view.get('account', view.account)?.deleted) return 'The account was deleted.';
   const isWanted = (item: { deleted?: boolean; purged?: boolean; history: string } | undefined) =>

@@ -2,11 +2,11 @@
  * A run in progress in a handler. Tracks the run's helper processes, such as indexers, so that cancelling the run stops
  * both the current process and any later ones.
  */
-import type { LocalRun } from '../runners/local.js';
+import type { LocalProcessHandle } from '../runners/local.js';
 
 export class ActiveRun {
   private readonly controller = new AbortController();
-  private readonly processes = new Set<Pick<LocalRun, 'stop' | 'kill'>>();
+  private readonly processes = new Set<Pick<LocalProcessHandle, 'stop' | 'kill'>>();
   private isKilled = false;
 
   constructor(readonly folder: string) {}
@@ -21,7 +21,7 @@ export class ActiveRun {
     return this.isKilled;
   }
 
-  follow(run: Pick<LocalRun, 'stop' | 'kill' | 'ended'>): void {
+  follow(run: Pick<LocalProcessHandle, 'stop' | 'kill' | 'ended'>): void {
     const leave = () => this.processes.delete(run);
     this.processes.add(run);
     run.ended.then(leave, leave);

@@ -2,11 +2,11 @@
 import { constants } from 'node:os';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { RunSpec } from '../run-spec.js';
-import type { Runner } from '../runners/runner.js';
+import type { JobRunner } from '../runners/runner.js';
 import type { ActiveRun } from './active-run.js';
-import { FillingWatch } from './full-disk.js';
-import { type Marks, markStopped, readMarks, type StopReason } from './run-state.js';
-import type { EndFacts } from './tool-end.js';
+import { DiskFillDetector } from './full-disk.js';
+import { type RunMarkers, readRunMarkers, type StopReason, writeStopMarker } from './run-state.js';
+import type { ToolExitEvidence } from './tool-exit.js';
 
 /** How long to wait for a batch system to report why it killed a tool. */
 const FINAL_STATE_WAIT_MS = 30_000;
@@ -17,15 +17,15 @@ const MARKER_DELAY_MS = 2000;
  * Waits until all of the run's processes have exited, and returns the runner's final state if it was queried. Resolves
  * immediately, leaving the run alive, if the handler exits.
  */
-export async function followRun(
-  deps: { runner: Runner; clock: Clock; freeBytes: (folder: string) => Promise<number> },
+export async function waitForRunExit(
+  deps: { runner: JobRunner; clock: Clock; freeBytes: (folder: string) => Promise<number> },
   { spec, id, active }: { spec: RunSpec; id: string; active: ActiveRun },
   events: { started(): void; queued(why: string): void },
-): Promise<EndFacts['gone']> {
+): Promise<ToolExitEvidence['gone']> {
   const { runner, clock } = deps;
   const { folder, batch } = spec;
   const stop = (reason: StopReason) => {
-    markStopped(folder, reason);
+    writeStopMarker(folder, reason);
     runner.cancel(spec, id);
   };
   const onAbort = () => {
@@ -33,10 +33,10 @@ export async function followRun(
   };
   if (active.signal.aborted) onAbort();
   else active.signal.addEventListener('abort', onAbort, { once: true });
-  const filling = new FillingWatch(deps.freeBytes, spec);
+  const filling = new DiskFillDetector(deps.freeBytes, spec);
   let reported: string | undefined;
   let doneAt: number | undefined;
-  let gone: EndFacts['gone'];
+  let gone: ToolExitEvidence['gone'];
   for (let isFirst = true; !active.isLeft; isFirst = false) {
     const marks = tryReadMarkers(folder);
     if (marks === undefined) {
@@ -73,15 +73,15 @@ export async function followRun(
 }
 
 /** Reads the run's marker files, or returns undefined on an error: a shared disk glitch must not fail a long run. */
-function tryReadMarkers(folder: string): Marks | undefined {
+function tryReadMarkers(folder: string): RunMarkers | undefined {
   try {
-    return readMarks(folder);
+    return readRunMarkers(folder);
   } catch {
     return undefined;
   }
 }
 
-function isEndedFromOutside({ stopped, exitCode }: Marks): boolean {
+function isEndedFromOutside({ stopped, exitCode }: RunMarkers): boolean {
   if (stopped !== undefined) return stopped === 'signal';
   return exitCode === 128 + constants.signals.SIGKILL || exitCode === 128 + constants.signals.SIGTERM;
 }

@@ -5,7 +5,7 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { RunSpec } from '../run-spec.js';
-import { keptRunsIn } from './run-state.js';
+import { listSavedRuns } from './run-state.js';
 
 /** Free space below which a tool's "disk full" error is trusted. Not zero, as space may have been freed since. */
 const FULL_DISK_BYTES = 64 * 2 ** 20;
@@ -18,19 +18,19 @@ export function isDiskFull(freeBytes: number, { limits }: RunSpec): boolean {
   return freeBytes < Math.max(limits.minFreeBytes ?? 0, FULL_DISK_BYTES);
 }
 
-export type Filler = 'itself' | 'another' | 'nobody';
+export type DiskFullCause = 'itself' | 'another' | 'nobody';
 
 /** Returns which run filled the disk, assuming that it is the one with the largest folder. */
-export async function fillerOf({ folder }: RunSpec): Promise<Filler> {
+export async function findDiskFullCause({ folder }: RunSpec): Promise<DiskFullCause> {
   const own = await bytesIn(folder);
-  for (const { spec } of keptRunsIn(dirname(folder))) {
+  for (const { spec } of listSavedRuns(dirname(folder))) {
     if (spec.folder !== folder && (await bytesIn(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
   }
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
 
 /** Detects a tool that is filling the disk, so that it can be stopped while the node and other jobs can still write. */
-export class FillingWatch {
+export class DiskFillDetector {
   private last: { free: number; own: number } | undefined;
 
   constructor(

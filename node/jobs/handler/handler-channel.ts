@@ -1,9 +1,9 @@
 /** The handler's side of the IPC channel to the node that forked it. */
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { ToHandler } from '../run-spec.js';
+import type { MessageToHandler } from '../run-spec.js';
 import type { HandlerChannel } from './handler.js';
 
-export function processChannel(log: Logger): HandlerChannel {
+export function createIpcChannel(log: Logger): HandlerChannel {
   // Ignore signals sent to the node's process group. A handler exits only when the node closes the channel.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
   return {
@@ -13,7 +13,7 @@ export function processChannel(log: Logger): HandlerChannel {
         if (error) log.debug({ err: error }, 'channel to the node closed while sending a message');
       });
     },
-    onMessage: (listener) => process.on('message', (message) => listener(message as ToHandler)),
+    onMessage: (listener) => process.on('message', (message) => listener(message as MessageToHandler)),
     onClose: (listener) => {
       // The node may have disconnected while this process was loading, in which case the event has already fired.
       if (process.connected) process.once('disconnect', listener);

@@ -2,9 +2,9 @@
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { createLogger, type LogLevel } from '../../../protocol/runtime/logging/logger.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
-import { jobPath } from '../../toolbox/requirements/job-path.js';
-import { Handler } from './handler.js';
-import { processChannel } from './handler-channel.js';
+import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
+import { JobHandler } from './handler.js';
+import { createIpcChannel } from './handler-channel.js';
 import { closeInheritedFiles } from './inherited-files.js';
 
 closeInheritedFiles();
@@ -12,11 +12,11 @@ closeInheritedFiles();
 const log = createLogger({ name: 'job-handler', level: (process.env.GALAXY_HANDLER_LOG_LEVEL as LogLevel) ?? 'info' });
 const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);
 
-const channel = processChannel(log);
+const channel = createIpcChannel(log);
 
-new Handler(
+new JobHandler(
   { channel, clock: systemClock, datatypes: createDatatypes(), log },
-  { heartbeatMs, path: jobPath(), slurmConf: process.env.SLURM_CONF },
+  { heartbeatMs, path: getJobSearchPath(), slurmConf: process.env.SLURM_CONF },
 ).start();
 // Exit immediately. Any interrupted output collection is repeated after the node's next start.
 channel.onClose(() => {

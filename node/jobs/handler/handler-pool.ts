@@ -9,25 +9,25 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger, LogLevel } from '../../../protocol/runtime/logging/logger.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { jobPath } from '../../toolbox/requirements/job-path.js';
+import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { probeBubblewrap } from '../isolation/bubblewrap.js';
 import {
-  type Bounds,
-  type Executor,
-  type ExecutorFigures,
-  type FromHandler,
-  fromHandler,
+  type ExecutorStats,
+  handlerMessageSchema,
   type IsolationSupport,
+  type JobExecutor,
+  type MessageFromHandler,
+  type MessageToHandler,
+  type ResourceLimitBackend,
   type RunEvents,
   type RunSpec,
-  type ToHandler,
 } from '../run-spec.js';
-import { findBounds, thisSystem } from '../runners/bounds.js';
-import { sweep } from './process-sweep.js';
+import { detectResourceLimitBackend, readCgroupHostInfo } from '../runners/resource-limits.js';
+import { killRunProcesses } from './process-sweep.js';
 
 export interface HandlerPoolOptions {
   handlers: number;
@@ -46,7 +46,7 @@ export interface HandlerPoolOptions {
   /** The forked script; by default handler-main.js beside this file. */
   entry?: string;
   /** The strongest mechanism to try for enforcing resource limits. Defaults to none. */
-  bounds?: Bounds['by'];
+  bounds?: ResourceLimitBackend['by'];
   /** Whether `start` finds out if runs can be isolated. */
   probesIsolation?: boolean;
 }
@@ -81,7 +81,7 @@ interface HandlerProcess {
   ended: Promise<void>;
 }
 
-export class HandlerPool implements Executor, Part {
+export class HandlerPool implements JobExecutor, LifecycleService {
   private handlers: HandlerProcess[] = [];
   private readonly listeners = new Listeners();
   private readonly restarts = new Map<number, Cancel>();
@@ -93,7 +93,7 @@ export class HandlerPool implements Executor, Part {
   private readonly preparedBy = new WeakMap<RunSpec['work'], HandlerProcess>();
   private slotsTaken = 0;
   private replaced = 0;
-  private limitBackend: Bounds = { by: 'none' };
+  private limitBackend: ResourceLimitBackend = { by: 'none' };
   private support: IsolationSupport | undefined;
   private stopped = true;
 
@@ -105,9 +105,12 @@ export class HandlerPool implements Executor, Part {
   async start(): Promise<void> {
     if (!this.stopped) return;
     this.stopped = false;
-    this.limitBackend = findBounds(thisSystem(jobPath()), this.options.bounds ?? 'none');
+    this.limitBackend = detectResourceLimitBackend(
+      readCgroupHostInfo(getJobSearchPath()),
+      this.options.bounds ?? 'none',
+    );
     for (let place = 0; place < this.options.handlers; place++) this.spawn(place);
-    if (this.options.probesIsolation) this.support = await probeBubblewrap(jobPath());
+    if (this.options.probesIsolation) this.support = await probeBubblewrap(getJobSearchPath());
   }
 
   async stop(): Promise<void> {
@@ -155,13 +158,13 @@ export class HandlerPool implements Executor, Part {
     return this.handlers.some((handler) => this.holdsLease(handler));
   }
 
-  figures(): ExecutorFigures {
+  figures(): ExecutorStats {
     const handlers = { starting: 0, serving: 0, late: 0 };
     for (const { state } of this.handlers) if (state !== 'dead') handlers[state] += 1;
     return { slotsTaken: this.slotsTaken, handlers, replaced: this.replaced };
   }
 
-  bounds(): Bounds['by'] {
+  bounds(): ResourceLimitBackend['by'] {
     return this.limitBackend.by;
   }
 
@@ -271,7 +274,7 @@ export class HandlerPool implements Executor, Part {
     };
     this.handlers.push(handler);
     child.on('message', (message) => {
-      const parsed = fromHandler.safeParse(message);
+      const parsed = handlerMessageSchema.safeParse(message);
       if (parsed.success) this.onMessage(handler, parsed.data);
       else
         log.error(
@@ -291,7 +294,7 @@ export class HandlerPool implements Executor, Part {
     this.watch(handler);
   }
 
-  private onMessage(handler: HandlerProcess, message: FromHandler): void {
+  private onMessage(handler: HandlerProcess, message: MessageFromHandler): void {
     if (handler.state === 'dead') return;
     handler.heardAt = this.deps.clock.monotonic();
     const wasServing = handler.state === 'serving';
@@ -344,7 +347,7 @@ export class HandlerPool implements Executor, Part {
     const lost = runs.filter(({ spec }) => spec.work.kind === 'fetch');
     for (const run of runs) if (run.spec.work.kind === 'command') this.detachedRuns.set(runKey(run.spec), run);
     for (const { spec } of lost) {
-      sweep(spec.folder);
+      killRunProcesses(spec.folder);
       this.slotsTaken -= slotsOf(spec);
     }
     if (!this.stopped) {
@@ -354,7 +357,8 @@ export class HandlerPool implements Executor, Part {
       const failures = wasStable ? 0 : (this.failures.get(handler.place) ?? 0);
       this.failures.set(handler.place, failures + 1);
       const { restartMs, restartMaxMs } = this.options;
-      const delay = failures === 0 ? 0 : pauseAfter(failures - 1, { firstMs: restartMs, mostMs: restartMaxMs });
+      const delay =
+        failures === 0 ? 0 : getExponentialDelayMs(failures - 1, { firstMs: restartMs, mostMs: restartMaxMs });
       this.restarts.set(
         handler.place,
         clock.after(delay, () => this.spawn(handler.place)),
@@ -370,7 +374,7 @@ export class HandlerPool implements Executor, Part {
     this.send(handler, { type: 'log-level', level: handler.logLevel });
   }
 
-  private send(handler: HandlerProcess, message: ToHandler): void {
+  private send(handler: HandlerProcess, message: MessageToHandler): void {
     // A send error means that the process is exiting, which the `exit` listener handles.
     if (handler.child.connected) handler.child.send(message, () => {});
   }

@@ -1,7 +1,7 @@
 /**
  * This folder implements the handler processes that supervise runs, and the run state that they keep on disk.
  *
- * A `Handler` receives runs from the node over a channel, starts tools through a runner, waits for them, collects their
+ * A `JobHandler` receives runs from the node over a channel, starts tools through a runner, waits for them, collects their
  * outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop without a
  * report, while its tools keep running for another handler to reattach to. Heartbeats renew the handler's lease: a
  * handler that misses them gets no runs and is killed.
@@ -9,45 +9,45 @@
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { HostPauses } from '../../remote/host-pauses.js';
-import type { Destination } from '../destination.js';
-import { isolatedStart } from '../isolation/isolated-start.js';
+import { HostRateLimits } from '../../remote/host-pauses.js';
+import type { JobDestination } from '../destination.js';
+import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
+import { buildIsolatedCommand } from '../isolation/isolated-start.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
-import { explain, failedOutput } from '../outputs/collect.js';
-import { Collector } from '../outputs/collector.js';
-import { Indexer } from '../outputs/index-files.js';
-import { freeBytesAt, type InRoom, isNoRoom, RoomLacking } from '../room.js';
+import { describeOutputError, failedOutputResult } from '../outputs/collect.js';
+import { RunResultCollector } from '../outputs/collector.js';
+import { OutputIndexer } from '../outputs/index-files.js';
 import {
-  type FromHandler,
-  isConfined,
+  getRunFolderPaths,
+  isConfinedAsUntrusted,
+  type MessageFromHandler,
+  type MessageToHandler,
   type RunOutputResult,
   type RunResult,
   type RunSpec,
-  type RunWork,
-  runPaths,
-  type ToHandler,
+  type RunWorkload,
 } from '../run-spec.js';
 import { BatchRunner } from '../runners/batch.js';
-import { asking } from '../runners/local.js';
-import type { Runner, Starting } from '../runners/runner.js';
-import { Slurm } from '../runners/slurm.js';
-import { type CommandWork, type Start, startOf } from '../runners/start.js';
-import { machineBoot, ThisMachine } from '../runners/this-machine.js';
-import { runFetch } from '../upload/fetch-run.js';
+import { createCommandExecutor } from '../runners/local.js';
+import { getMachineBootId, LocalJobRunner } from '../runners/local-runner.js';
+import type { JobRunner, RunStartContext } from '../runners/runner.js';
+import { SlurmBatchSystem } from '../runners/slurm.js';
+import { type LaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
+import { runUploadJob } from '../upload/fetch-run.js';
 import { ActiveRun } from './active-run.js';
-import { followRun } from './follow-run.js';
-import { sweep } from './process-sweep.js';
-import { environmentOf, isUnmade, makeRunFolder, makeToolFolder } from './run-environment.js';
-import { logsIn } from './run-log.js';
-import { damageOfRun, type KeptRun, keepRun, readKeptRun, readMarks } from './run-state.js';
+import { waitForRunExit } from './follow-run.js';
+import { killRunProcesses } from './process-sweep.js';
+import { buildRunEnvironment, createRunFolder, createToolRunFolder, isRunFolderMissing } from './run-environment.js';
+import { readRunLogs } from './run-log.js';
+import { describeRunCorruption, readRunMarkers, readSavedRun, type SavedRun, saveRun } from './run-state.js';
 
 export interface HandlerChannel {
-  send(message: FromHandler): void;
-  onMessage(listener: (message: ToHandler) => void): void;
+  send(message: MessageFromHandler): void;
+  onMessage(listener: (message: MessageToHandler) => void): void;
   onClose(listener: () => void): void;
 }
 
-export interface HandlerDeps {
+export interface JobHandlerDeps {
   channel: HandlerChannel;
   clock: Clock;
   datatypes: Datatypes;
@@ -60,8 +60,8 @@ export interface HandlerDeps {
   runners?: Partial<Runners>;
 }
 
-type Runners = Record<Destination['runner'], Runner>;
-type FetchWork = Extract<RunWork, { kind: 'fetch' }>;
+type Runners = Record<JobDestination['runner'], JobRunner>;
+type FetchWork = Extract<RunWorkload, { kind: 'fetch' }>;
 type Ending = RunResult | { lost: string };
 
 /** Interval between checks for enough disk space to store a tool's outputs. */
@@ -70,28 +70,28 @@ const TEXT_CHARS_MAX = 1000;
 /** Maximum number of prepared runs. The oldest is evicted, because the node does not report aborted starts. */
 const PREPARED_MAX = 256;
 
-export class Handler {
-  private readonly hostPauses = new HostPauses();
+export class JobHandler {
+  private readonly hostPauses = new HostRateLimits();
   private readonly running = new Map<string, { spec: RunSpec; active: ActiveRun }>();
   /** Runs whose folder was created while their start was being fsynced. */
-  private readonly prepared = new Map<string, Start>();
+  private readonly prepared = new Map<string, LaunchCommand>();
   private readonly runners: Runners;
-  private readonly collector: Collector;
+  private readonly collector: RunResultCollector;
   private stopBeat: Cancel = () => {};
   private closed = false;
 
   constructor(
-    private readonly deps: HandlerDeps,
+    private readonly deps: JobHandlerDeps,
     private readonly options: { heartbeatMs: number; path: string; slurmConf?: string | undefined },
   ) {
-    const { clock, runners, freeBytes = freeBytesAt } = deps;
+    const { clock, runners, freeBytes = getFreeDiskBytes } = deps;
     const { path, slurmConf } = options;
-    const ask = asking({ PATH: path, ...(slurmConf === undefined ? {} : { SLURM_CONF: slurmConf }) });
+    const ask = createCommandExecutor({ PATH: path, ...(slurmConf === undefined ? {} : { SLURM_CONF: slurmConf }) });
     this.runners = {
-      local: runners?.local ?? new ThisMachine({ clock }, { path }),
-      slurm: runners?.slurm ?? new BatchRunner({ clock, system: new Slurm(ask) }),
+      local: runners?.local ?? new LocalJobRunner({ clock }, { path }),
+      slurm: runners?.slurm ?? new BatchRunner({ clock, system: new SlurmBatchSystem(ask) }),
     };
-    this.collector = new Collector({ ...deps, freeBytes }, { path });
+    this.collector = new RunResultCollector({ ...deps, freeBytes }, { path });
   }
 
   start(): void {
@@ -116,7 +116,7 @@ export class Handler {
     this.stopBeat();
     for (const { active } of this.running.values()) active.kill();
     for (const { spec } of this.running.values()) {
-      if (spec.work.kind === 'fetch') sweep(spec.folder);
+      if (spec.work.kind === 'fetch') killRunProcesses(spec.folder);
       else this.collector.leave(spec);
     }
     for (const runner of Object.values(this.runners)) runner.close();
@@ -136,16 +136,16 @@ export class Handler {
       else ending = await (isReattach ? this.followTool(spec, work, active) : this.runTool(spec, work, active));
     } catch (error) {
       if (!active.signal.aborted) log.warn({ request, job, err: error }, 'failed to execute run');
-      const message = `The job could not be run: ${explain(error)}`;
-      const outputs = work.kind === 'command' && !isNoRoom(error) ? work.outputs : [];
+      const message = `The job could not be run: ${describeOutputError(error)}`;
+      const outputs = work.kind === 'command' && !isOutOfSpaceError(error) ? work.outputs : [];
       ending = {
         ...emptyResult(startedAt, clock.now(), message),
-        ...(await logsIn(spec.folder)),
-        outputs: outputs.map((one) => failedOutput(one, message)),
+        ...(await readRunLogs(spec.folder)),
+        outputs: outputs.map((one) => failedOutputResult(one, message)),
       };
-      if (isNoRoom(error)) ending.noRoom = true;
+      if (isOutOfSpaceError(error)) ending.noRoom = true;
       else if (work.kind === 'command') ending.failure = 'unknown_error';
-      if (error instanceof RoomLacking) ending.neededBytes = error.neededBytes;
+      if (error instanceof InsufficientSpaceError) ending.neededBytes = error.neededBytes;
     }
     this.running.delete(runKey(spec));
     if (active.signal.aborted)
@@ -161,7 +161,7 @@ export class Handler {
     if (this.prepared.size >= PREPARED_MAX) this.prepared.delete(oldest);
     try {
       // Skip an existing folder: this message may be so late that another handler already has the run.
-      if (spec.work.kind === 'command' && isUnmade(spec))
+      if (spec.work.kind === 'command' && isRunFolderMissing(spec))
         this.prepared.set(runKey(spec), this.setUpRun(spec, spec.work));
     } catch {
       // Ignore the error. Starting the run repeats the preparation and reports any failure.
@@ -169,43 +169,48 @@ export class Handler {
   }
 
   /** Creates the run's folder and files, and returns the command that starts the tool. */
-  private setUpRun(spec: RunSpec, work: CommandWork): Start {
-    const { script, working } = runPaths(spec.folder);
-    makeToolFolder(spec, work);
-    const environment = environmentOf(spec, this.options.path, work.command.environment);
-    return startOf(spec, work, { script, cwd: working, environment, purpose: 'tool' });
+  private setUpRun(spec: RunSpec, work: ToolCommandWorkload): LaunchCommand {
+    const { script, working } = getRunFolderPaths(spec.folder);
+    createToolRunFolder(spec, work);
+    const environment = buildRunEnvironment(spec, this.options.path, work.command.environment);
+    return prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' });
   }
 
-  private async runTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
+  private async runTool(spec: RunSpec, work: ToolCommandWorkload, active: ActiveRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.setUpRun(spec, work);
     this.prepared.delete(runKey(spec));
     if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal, work.isolation.copied);
-    const run: KeptRun = { spec, machineBoot: machineBoot(), givenAt: this.deps.clock.now() };
-    keepRun(run);
+    const run: SavedRun = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };
+    saveRun(run);
     const id = await this.runnerOf(spec).start(spec, start, this.startContext(spec, active));
     return this.untilCollected(run, work, id, active);
   }
 
-  private async followTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
-    const run = readKeptRun(spec.folder);
+  private async followTool(spec: RunSpec, work: ToolCommandWorkload, active: ActiveRun): Promise<Ending> {
+    const run = readSavedRun(spec.folder);
     const id = run && (await this.runnerOf(spec).find(run.spec, this.startContext(spec, active)));
     if (run === undefined || id === undefined)
-      return { lost: damageOfRun(spec.folder) ?? 'the job handler exited before the tool started' };
+      return { lost: describeRunCorruption(spec.folder) ?? 'the job handler exited before the tool started' };
     // After a power failure, a file may exist without its content.
-    const { isSynced, collectedIn } = readMarks(spec.folder);
-    const isIntact = run.machineBoot === machineBoot() || isSynced || spec.batch !== undefined;
-    if (!isIntact || collectedIn.some((boot) => boot !== machineBoot())) {
+    const { isSynced, collectedIn } = readRunMarkers(spec.folder);
+    const isIntact = run.machineBoot === getMachineBootId() || isSynced || spec.batch !== undefined;
+    if (!isIntact || collectedIn.some((boot) => boot !== getMachineBootId())) {
       await this.runnerOf(spec).release(run.spec, id);
       return { lost: 'the machine was rebooted' };
     }
     return this.untilCollected(run, work, id, active);
   }
 
-  private async untilCollected(run: KeptRun, work: CommandWork, id: string, active: ActiveRun): Promise<Ending> {
-    const { clock, freeBytes = freeBytesAt } = this.deps;
+  private async untilCollected(
+    run: SavedRun,
+    work: ToolCommandWorkload,
+    id: string,
+    active: ActiveRun,
+  ): Promise<Ending> {
+    const { clock, freeBytes = getFreeDiskBytes } = this.deps;
     const { spec } = run;
     const { job, attempt } = spec;
-    const gone = await followRun(
+    const gone = await waitForRunExit(
       { runner: this.runnerOf(spec), clock, freeBytes },
       { spec, id, active },
       {
@@ -220,25 +225,25 @@ export class Handler {
     return spec.batch === undefined || 'lost' in ending ? ending : { ...ending, externalId: id };
   }
 
-  private runnerOf({ batch }: RunSpec): Runner {
+  private runnerOf({ batch }: RunSpec): JobRunner {
     return this.runners[batch?.system ?? 'local'];
   }
 
-  private startContext({ job, attempt }: RunSpec, { signal }: ActiveRun): Starting {
+  private startContext({ job, attempt }: RunSpec, { signal }: ActiveRun): RunStartContext {
     return { signal, tell: (why) => this.send({ type: 'queued', job, attempt, text: why.slice(0, TEXT_CHARS_MAX) }) };
   }
 
   /**
    * Returns a wrapper that retries a write until there is disk space, so that a finished tool's outputs are not lost.
    */
-  private diskSpaceGuard(spec: RunSpec, { signal }: ActiveRun): InRoom {
-    const { clock, freeBytes = freeBytesAt } = this.deps;
+  private diskSpaceGuard(spec: RunSpec, { signal }: ActiveRun): DiskSpaceGuard {
+    const { clock, freeBytes = getFreeDiskBytes } = this.deps;
     return async (write, bytes = 0) => {
       for (;;) {
         try {
           if (bytes === 0 || (await freeBytes(spec.folder)) > bytes) return await write();
         } catch (error) {
-          if (!isNoRoom(error)) throw error;
+          if (!isOutOfSpaceError(error)) throw error;
         }
         this.send({ type: 'waiting', job: spec.job, attempt: spec.attempt });
         await sleep(clock, SPACE_POLL_MS, signal);
@@ -246,17 +251,18 @@ export class Handler {
     };
   }
 
-  private indexer(spec: RunSpec, run: ActiveRun): Indexer {
+  private indexer(spec: RunSpec, run: ActiveRun): OutputIndexer {
     const { work, folder, limits } = spec;
-    return new Indexer(this.deps, {
+    return new OutputIndexer(this.deps, {
       folder,
-      environment: environmentOf(spec, this.options.path),
+      environment: buildRunEnvironment(spec, this.options.path),
       killGraceMs: limits.killGraceMs,
       start: (script, environment) => {
         const start = { script, cwd: folder, environment, purpose: 'index' } as const;
-        if (work.kind === 'command' && work.isolation) return isolatedStart(folder, work.isolation, start);
-        if (work.kind !== 'command' || !isConfined(work.place)) return { argv: ['/bin/sh', script], environment };
-        return startOf(spec, work, start);
+        if (work.kind === 'command' && work.isolation) return buildIsolatedCommand(folder, work.isolation, start);
+        if (work.kind !== 'command' || !isConfinedAsUntrusted(work.place))
+          return { argv: ['/bin/sh', script], environment };
+        return prepareLaunchCommand(spec, work, start);
       },
       run,
     });
@@ -264,7 +270,7 @@ export class Handler {
 
   private async runFetch(spec: RunSpec, work: FetchWork, active: ActiveRun): Promise<RunResult> {
     const { clock } = this.deps;
-    makeRunFolder(spec);
+    createRunFolder(spec);
     const startedAt = clock.now();
     this.send({ type: 'started', job: spec.job, attempt: spec.attempt, pid: null, at: startedAt });
     const indexer = this.indexer(spec, active);
@@ -275,13 +281,13 @@ export class Handler {
       indexed: (result: RunOutputResult) => indexer.indexed(result),
       tell: (text: string) => this.send({ type: 'progress', job, attempt, text }),
     };
-    const { message = '', ...fetched } = await runFetch(deps, spec, work, active.signal);
+    const { message = '', ...fetched } = await runUploadJob(deps, spec, work, active.signal);
     const notes = [message, ...indexer.notes].filter(Boolean).join('\n');
     const exitCode = fetched.state === 'ok' ? 0 : 1;
     return { ...emptyResult(startedAt, clock.now(), notes), exitCode, ...fetched };
   }
 
-  private send(message: FromHandler): void {
+  private send(message: MessageFromHandler): void {
     if (!this.closed) this.deps.channel.send(message);
   }
 }
@@ -291,7 +297,7 @@ function runKey(run: { job: string; attempt: number }): string {
 }
 
 /** Converts any run result to a cancelled one without outputs. */
-function cancelled({ found: _, elements: __, ...result }: RunResult, work: RunWork): RunResult {
+function cancelled({ found: _, elements: __, ...result }: RunResult, work: RunWorkload): RunResult {
   const message = `The ${work.kind === 'fetch' ? 'upload' : 'job'} was cancelled.`;
   return { ...result, state: 'stopped', message, outputs: [] };
 }

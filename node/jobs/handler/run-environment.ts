@@ -1,15 +1,19 @@
 /** Creates the environment variables and the folder of a run. */
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
-import { filesFolder } from '../outputs/collect.js';
-import { isConfined, RUN_MARKER, type RunSpec, runPaths } from '../run-spec.js';
-import type { CommandWork } from '../runners/start.js';
-import { stateFolder } from './run-state.js';
+import { extraFilesFolder } from '../outputs/collect.js';
+import { getRunFolderPaths, isConfinedAsUntrusted, RUN_MARKER_VARIABLE, type RunSpec } from '../run-spec.js';
+import type { ToolCommandWorkload } from '../runners/start.js';
+import { runStateFolder } from './run-state.js';
 
 /** Builds a tool's environment. Only PATH is taken from the node's environment, which may contain secrets. */
-export function environmentOf(spec: RunSpec, path: string, own: Record<string, string> = {}): Record<string, string> {
+export function buildRunEnvironment(
+  spec: RunSpec,
+  path: string,
+  own: Record<string, string> = {},
+): Record<string, string> {
   const { folder, work } = spec;
-  const { home, temporary } = runPaths(folder);
+  const { home, temporary } = getRunFolderPaths(folder);
   return {
     PATH: path,
     LC_ALL: 'C',
@@ -24,36 +28,37 @@ export function environmentOf(spec: RunSpec, path: string, own: Record<string, s
     GALAXY_MEMORY_MB_PER_SLOT: String(Math.floor(spec.memoryMb / spec.cores)),
     ...(work.kind === 'command' ? work.environment : {}),
     ...own,
-    [RUN_MARKER]: folder,
+    [RUN_MARKER_VARIABLE]: folder,
   };
 }
 
 /** Returns the shared HOME folder if the tool uses it. Confined tools never do, because other users' jobs share it. */
 function sharedHomeOf({ work }: RunSpec): string | undefined {
   if (work.kind !== 'command' || work.command.home !== 'shared') return undefined;
-  return isConfined(work.place) ? undefined : work.sharedHome;
+  return isConfinedAsUntrusted(work.place) ? undefined : work.sharedHome;
 }
 
 /** Creates a run's folder. Synchronous on purpose: awaiting each small call would delay the start of the job. */
-export function makeRunFolder({ folder }: RunSpec): void {
-  const paths = runPaths(folder);
+export function createRunFolder({ folder }: RunSpec): void {
+  const paths = getRunFolderPaths(folder);
   createEmptyFolder(folder);
   for (const one of [paths.working, paths.outputs, paths.temporary, paths.home]) mkdirSync(one, { mode: 0o700 });
 }
 
 /** Whether the run's folder does not exist yet. */
-export function isUnmade({ folder }: RunSpec): boolean {
+export function isRunFolderMissing({ folder }: RunSpec): boolean {
   return !existsSync(folder);
 }
 
 /** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
-export function makeToolFolder(spec: RunSpec, { command, outputs, links = [] }: CommandWork): void {
+export function createToolRunFolder(spec: RunSpec, { command, outputs, links = [] }: ToolCommandWorkload): void {
   const { folder } = spec;
-  const paths = runPaths(folder);
-  makeRunFolder(spec);
-  createEmptyFolder(stateFolder(folder));
+  const paths = getRunFolderPaths(folder);
+  createRunFolder(spec);
+  createEmptyFolder(runStateFolder(folder));
   for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
-  for (const { file, precreateFolder } of outputs) if (precreateFolder) mkdirSync(filesFolder(file), { mode: 0o700 });
+  for (const { file, precreateFolder } of outputs)
+    if (precreateFolder) mkdirSync(extraFilesFolder(file), { mode: 0o700 });
   writeFileSync(paths.script, command.script, { mode: 0o600 });
   for (const file of command.configFiles) {
     writeFileSync(insideFolder(folder, resolve(paths.working, file.path)), file.text, { mode: 0o600 });

@@ -2,13 +2,13 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import type { TextRange } from '../job.js';
-import { type RunLog, runPaths } from '../run-spec.js';
+import { getRunFolderPaths, type RunLog } from '../run-spec.js';
 
 /** Number of leading log bytes included in the job's outcome. A longer log is also stored as a blob. */
 export const LOG_HEAD_BYTES = 8 * 1024;
 const LOG_END_BYTES = 8 * 1024;
 
-export async function readLog(file: string, bytes: number): Promise<RunLog> {
+export async function readLogHead(file: string, bytes: number): Promise<RunLog> {
   if (bytes === 0) return { head: '' };
   const handle = await open(file, 'r');
   try {
@@ -22,25 +22,28 @@ export async function readLog(file: string, bytes: number): Promise<RunLog> {
 }
 
 /** Reads a run's stdout and stderr. An unreadable log is returned as empty. */
-export async function logsIn(folder: string): Promise<{ stdout: RunLog; stderr: RunLog }> {
+export async function readRunLogs(folder: string): Promise<{ stdout: RunLog; stderr: RunLog }> {
   const read = async (file: string): Promise<RunLog> => {
     try {
       const stat = lstatSync(file);
-      return stat.isFile() ? await readLog(file, stat.size) : { head: '' };
+      return stat.isFile() ? await readLogHead(file, stat.size) : { head: '' };
     } catch {
       return { head: '' };
     }
   };
-  const { stdout, stderr } = runPaths(folder);
+  const { stdout, stderr } = getRunFolderPaths(folder);
   return { stdout: await read(stdout), stderr: await read(stderr) };
 }
 
-export async function wholeLog({ head, file }: RunLog): Promise<string> {
+export async function readFullLog({ head, file }: RunLog): Promise<string> {
   return file === undefined ? head : readFile(file, 'utf8');
 }
 
 /** Decodes a range of text from a UTF-8 stream. An incomplete final character is left for the next read. */
-export async function partOfText(bytes: AsyncIterable<Uint8Array>, { position, length }: TextRange): Promise<string> {
+export async function decodeTextRange(
+  bytes: AsyncIterable<Uint8Array>,
+  { position, length }: TextRange,
+): Promise<string> {
   const decoder = new TextDecoder();
   let part = '';
   let passed = 0;
@@ -54,18 +57,18 @@ export async function partOfText(bytes: AsyncIterable<Uint8Array>, { position, l
 }
 
 /** Reads a range of a log file. Returns '' if the file is missing or the tool replaced it with a link or pipe. */
-export async function partOfLog(file: string, range: TextRange): Promise<string> {
+export async function readLogRange(file: string, range: TextRange): Promise<string> {
   const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => {});
   try {
     if (!handle || !(await handle.stat()).isFile()) return '';
-    return await partOfText(handle.createReadStream({ autoClose: false }), range);
+    return await decodeTextRange(handle.createReadStream({ autoClose: false }), range);
   } finally {
     await handle?.close();
   }
 }
 
 /** Returns the tail of a log, where a failing program usually prints its error. */
-export function endOfLog({ head, file }: RunLog): string {
+export function readLogTail({ head, file }: RunLog): string {
   if (file === undefined) return head;
   const opened = openSync(file, 'r');
   try {

@@ -27,21 +27,21 @@ import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { RunSpec } from '../run-spec.js';
-import { runName } from '../runners/run-name.js';
-import { keptSpec } from './kept-spec.js';
+import { uniqueRunName } from '../runners/run-name.js';
+import { savedRunSpecSchema } from './saved-spec.js';
 
 const SUFFIX = '.run';
-export const STAGED_INPUTS = 'inputs';
+export const STAGED_INPUTS_LINK = 'inputs';
 
 export function stagedInputsName(folder: string): string {
-  return runName(`inputs-${basename(folder)}`, folder);
+  return uniqueRunName(`inputs-${basename(folder)}`, folder);
 }
 
-export function stateFolder(folder: string): string {
+export function runStateFolder(folder: string): string {
   return `${folder}${SUFFIX}`;
 }
 
-export function stateFile(folder: string, name: string): string {
+export function runStateFile(folder: string, name: string): string {
   return `${folder}${SUFFIX}/${name}`;
 }
 
@@ -52,7 +52,7 @@ export function stateFile(folder: string, name: string): string {
 const STOP_REASONS = ['cancel', 'walltime', 'stdout', 'stderr', 'output', 'filled', 'room', 'signal'] as const;
 export type StopReason = (typeof STOP_REASONS)[number];
 
-export interface Marks {
+export interface RunMarkers {
   /** The tool's process group. */
   group: number | undefined;
   stopped: StopReason | undefined;
@@ -67,8 +67,8 @@ export interface Marks {
   left: number;
 }
 
-export function readMarks(folder: string): Marks {
-  const names = namesIn(stateFolder(folder));
+export function readRunMarkers(folder: string): RunMarkers {
+  const names = namesIn(runStateFolder(folder));
   const numbered = (prefix: string) =>
     names.filter((name) => name.startsWith(prefix)).map((name) => Number(name.slice(prefix.length)));
   return {
@@ -84,21 +84,21 @@ export function readMarks(folder: string): Marks {
   };
 }
 
-export function mark(folder: string, name: string): void {
-  writeFileSync(stateFile(folder, name), '', { mode: 0o600 });
+export function writeRunMarker(folder: string, name: string): void {
+  writeFileSync(runStateFile(folder, name), '', { mode: 0o600 });
 }
 
 /** Returns when a marker file was created, in Unix milliseconds. */
-export function markedAt(folder: string, name: string): number | undefined {
-  const at = statSync(stateFile(folder, name), { throwIfNoEntry: false })?.mtimeMs;
+export function getRunMarkerTime(folder: string, name: string): number | undefined {
+  const at = statSync(runStateFile(folder, name), { throwIfNoEntry: false })?.mtimeMs;
   return at === undefined ? undefined : Math.round(at);
 }
 
 /** Writes the stop markers, which the supervisor notices within a second on any machine. Returns false on failure. */
-export function markStopped(folder: string, reason: StopReason): boolean {
+export function writeStopMarker(folder: string, reason: StopReason): boolean {
   try {
-    mark(folder, `stopped.${reason}`);
-    mark(folder, 'stopped');
+    writeRunMarker(folder, `stopped.${reason}`);
+    writeRunMarker(folder, 'stopped');
     return true;
   } catch {
     return false;
@@ -106,13 +106,13 @@ export function markStopped(folder: string, reason: StopReason): boolean {
 }
 
 /** Reads a file from the run's state folder, or returns undefined if it does not exist. */
-export function readState(folder: string, name: string): string | undefined {
-  const file = stateFile(folder, name);
+export function readRunStateFile(folder: string, name: string): string | undefined {
+  const file = runStateFile(folder, name);
   try {
     // Call `stat` first: most of these files are missing, and an exception is more expensive.
     return statSync(file, { throwIfNoEntry: false }) && readFileSync(file, 'utf8');
   } catch (error) {
-    if (isAbsent(error)) return undefined;
+    if (isMissingPathError(error)) return undefined;
     throw error;
   }
 }
@@ -120,16 +120,16 @@ export function readState(folder: string, name: string): string | undefined {
 /**
  * Appends a JSON line to a state file. The newline comes first, so a line truncated by a full disk corrupts no other.
  */
-export function appendLine(folder: string, name: string, line: unknown): void {
-  appendFileSync(stateFile(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
+export function appendRunStateLine(folder: string, name: string, line: unknown): void {
+  appendFileSync(runStateFile(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
 }
 
-export function readLines<T>(folder: string, name: string, schema: z.ZodType<T>): T[] {
-  const lines = (readState(folder, name) ?? '').split('\n');
-  return lines.map((line) => parsed(line, schema)).filter((line) => line !== undefined);
+export function readRunStateLines<T>(folder: string, name: string, schema: z.ZodType<T>): T[] {
+  const lines = (readRunStateFile(folder, name) ?? '').split('\n');
+  return lines.map((line) => tryParseJsonWithSchema(line, schema)).filter((line) => line !== undefined);
 }
 
-export function parsed<T>(text: string | undefined, schema: z.ZodType<T>): T | undefined {
+export function tryParseJsonWithSchema<T>(text: string | undefined, schema: z.ZodType<T>): T | undefined {
   try {
     return schema.safeParse(JSON.parse(text ?? '')).data;
   } catch {
@@ -137,7 +137,7 @@ export function parsed<T>(text: string | undefined, schema: z.ZodType<T>): T | u
   }
 }
 
-export interface KeptRun {
+export interface SavedRun {
   spec: RunSpec;
   /** The machine's boot id when the run started. */
   machineBoot: string;
@@ -152,41 +152,41 @@ const savedRunSchema = z.object({
   version: z.literal(VERSION),
   machineBoot: z.string(),
   givenAt: z.number().int(),
-  spec: keptSpec,
+  spec: savedRunSpecSchema,
 });
 
-export function keepRun({ spec, ...rest }: KeptRun): void {
+export function saveRun({ spec, ...rest }: SavedRun): void {
   // Omit the file sources: they may contain passwords, and only uploads need them.
   const { fileSources: _, ...limits } = spec.limits;
   const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits } });
-  writeFileSync(stateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
+  writeFileSync(runStateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 
 /** Reads run.json. Returns undefined if it is missing or corrupt, or if this data folder is a copy of the run's own. */
-export function readKeptRun(folder: string): KeptRun | undefined {
-  const saved = parsed(readState(folder, 'run.json'), savedRunSchema);
+export function readSavedRun(folder: string): SavedRun | undefined {
+  const saved = tryParseJsonWithSchema(readRunStateFile(folder, 'run.json'), savedRunSchema);
   return saved?.spec.folder === folder ? saved : undefined;
 }
 
 /** Describes why run.json is unusable, or returns undefined if it is valid or missing. */
-export function damageOfRun(folder: string): string | undefined {
-  const text = readState(folder, 'run.json');
+export function describeRunCorruption(folder: string): string | undefined {
+  const text = readRunStateFile(folder, 'run.json');
   if (text === undefined) return undefined;
-  const json = parsed(text, z.unknown());
+  const json = tryParseJsonWithSchema(text, z.unknown());
   if (json === undefined) return "the job's run.json is not valid JSON";
   const [issue] = savedRunSchema.safeParse(json).error?.issues ?? [];
   return issue && `the job's run.json is invalid at ${issue.path.join('.')}: ${issue.message}`;
 }
 
 /** Returns the folders of all runs that have a state folder. */
-export function runFoldersIn(jobsFolder: string): string[] {
+export function listRunFolders(jobsFolder: string): string[] {
   return namesIn(jobsFolder)
     .filter((name) => name.endsWith(SUFFIX))
     .map((name) => join(jobsFolder, name.slice(0, -SUFFIX.length)));
 }
 
-export function keptRunsIn(jobsFolder: string): KeptRun[] {
-  return runFoldersIn(jobsFolder).flatMap((folder) => readKeptRun(folder) ?? []);
+export function listSavedRuns(jobsFolder: string): SavedRun[] {
+  return listRunFolders(jobsFolder).flatMap((folder) => readSavedRun(folder) ?? []);
 }
 
 /**
@@ -194,13 +194,13 @@ export function keptRunsIn(jobsFolder: string): KeptRun[] {
  */
 export async function removeRun(folder: string): Promise<void> {
   await removeStagedInputs(folder);
-  for (const path of [stateFolder(folder), folder]) {
+  for (const path of [runStateFolder(folder), folder]) {
     await removeShallow(path).catch(() => removeAll(path));
   }
 }
 
 export async function removeStagedInputs(folder: string): Promise<void> {
-  const link = stateFile(folder, STAGED_INPUTS);
+  const link = runStateFile(folder, STAGED_INPUTS_LINK);
   if (!existsSync(link)) return;
   const staged = await readlink(link);
   // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.
@@ -227,11 +227,11 @@ function namesIn(folder: string): string[] {
   try {
     return readdirSync(folder);
   } catch (error) {
-    if (isAbsent(error)) return [];
+    if (isMissingPathError(error)) return [];
     throw error;
   }
 }
 
-export function isAbsent(error: unknown): boolean {
+export function isMissingPathError(error: unknown): boolean {
   return ['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '');
 }

@@ -4,8 +4,8 @@
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { replaceFile } from '../outputs/work-files.js';
-import { runLocal } from '../runners/local.js';
-import type { Start } from '../runners/start.js';
+import { runLocalProcess } from '../runners/local.js';
+import type { LaunchCommand } from '../runners/start.js';
 
 const CACHE_TTL_MS = 10 * 60 * 1000;
 const CACHE_ENTRIES_MAX = 500;
@@ -14,23 +14,23 @@ const BYTES_MAX = 64 * 1024;
 /** Maximum length of the version text in an account log entry. */
 const CHARS_MAX = 1024;
 
-export interface VersionRun {
+export interface VersionCommandOptions {
   folder: string;
   /** A folder for the command's output in which the tool cannot make links. The default is `folder`. */
   logFolder?: string;
   /** Identifies the execution environment in the cache key, since a command may find different programs in each. */
   where: string;
   /** Returns the command that runs the script in the same environment as the tool. */
-  start(script: string): Start;
+  start(script: string): LaunchCommand;
 }
 
-export class ToolVersions {
+export class ToolVersionCache {
   private readonly cache = new Map<string, { text: string; at: number }>();
 
   constructor(private readonly deps: { clock: Clock }) {}
 
   /** Returns the version command's output, or undefined if it fails or prints nothing. Never rejects. */
-  async of(script: string, run: VersionRun): Promise<string | undefined> {
+  async of(script: string, run: VersionCommandOptions): Promise<string | undefined> {
     const now = this.deps.clock.monotonic();
     const key = JSON.stringify([run.where, script]);
     const cached = this.cache.get(key);
@@ -45,11 +45,14 @@ export class ToolVersions {
     return text || undefined;
   }
 
-  private async runCommand(script: string, { folder, logFolder = folder, start }: VersionRun): Promise<string> {
+  private async runCommand(
+    script: string,
+    { folder, logFolder = folder, start }: VersionCommandOptions,
+  ): Promise<string> {
     const file = `${folder}/version.sh`;
     const output = `${logFolder}/version.txt`;
     replaceFile(file, script);
-    const run = runLocal(this.deps, {
+    const run = runLocalProcess(this.deps, {
       ...start(file),
       cwd: folder,
       stdoutFile: output,

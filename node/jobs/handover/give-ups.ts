@@ -3,35 +3,35 @@
  * retries): the home node also polls (remote-runs.ts), so a durable outbox would add no guarantee.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import type { HomeLine } from './outbox.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import type { HomeNodeClient } from './outbox.js';
 
-export interface GiveUpsDeps {
-  home: Pick<HomeLine, 'gaveUp'>;
+export interface AbandonedJobReporterDeps {
+  home: Pick<HomeNodeClient, 'gaveUp'>;
   clock: Clock;
   logger: Logger;
 }
 
-export interface GiveUpsOptions {
+export interface AbandonedJobReporterOptions {
   retryMs: number;
   retryMaxMs: number;
 }
 
 const ATTEMPTS_MAX = 8;
 const PENDING_MAX = 1000;
-export const REASON_CHARS_MAX = 300;
+export const ABANDON_REASON_CHARS_MAX = 300;
 
-export class GiveUps implements Part {
-  private readonly background: Background;
+export class AbandonedJobReporter implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private pending = 0;
 
   constructor(
-    private readonly deps: GiveUpsDeps,
-    private readonly options: GiveUpsOptions,
+    private readonly deps: AbandonedJobReporterDeps,
+    private readonly options: AbandonedJobReporterOptions,
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   stop(): Promise<void> {
@@ -43,7 +43,7 @@ export class GiveUps implements Part {
     this.pending += 1;
     this.background.run('reporting an abandoned job', async (signal) => {
       try {
-        await this.deliver(account, job, reason.slice(0, REASON_CHARS_MAX), signal);
+        await this.deliver(account, job, reason.slice(0, ABANDON_REASON_CHARS_MAX), signal);
       } finally {
         this.pending -= 1;
       }
@@ -61,7 +61,7 @@ export class GiveUps implements Part {
         this.deps.logger.debug({ job, err: error }, 'failed to report an abandoned job to its home node');
       }
       if (failures + 1 >= ATTEMPTS_MAX) return;
-      await sleep(this.deps.clock, pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
+      await sleep(this.deps.clock, getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
     }
   }
 }

@@ -5,37 +5,52 @@
  * The second run becomes a separate job with its own logs and outputs. All ids are derived from the original ids and
  * the result's digest, so two home nodes that resolve the same conflict write the same records.
  */
-import { draftOf, type EntryPayload, type JobOutcome, mainFile } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import {
+  createDraftEntry,
+  type EntryPayload,
+  getPrimaryFile,
+  type JobOutcome,
+} from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type CollectionRecord,
-  contentOf,
   type DatasetRecord,
+  getDatasetContent,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { type Level, levelDrafts, levelFrom, rowDrafts } from '../../data/collections/collection-drafts.js';
-import { datasetsIn } from '../../data/collections/places.js';
-import { withFileDrafts } from '../../data/datasets/content-files.js';
-import { clip } from '../../data/datasets/outcome-size.js';
-import { renamedJob } from '../../data/provenance/job-references.js';
-import { COPY_DEPTH_MAX, restrictionOf } from '../../data/sharing/restrictions.js';
-import { uuidOf } from '../../formats/uuid.js';
-import { type FoundDataset, type FoundList, foundId } from '../outputs/found.js';
-import { withNewAccess } from '../submit/new-access.js';
-import { bytesOf } from './ranked-outcome.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import {
+  buildElementTree,
+  buildElementTreeDrafts,
+  buildSheetRowDrafts,
+  type ElementTree,
+} from '../../data/collections/collection-drafts.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { splitLongFileLists } from '../../data/datasets/content-files.js';
+import { clipText } from '../../data/datasets/outcome-size.js';
+import { remapJobItemIds } from '../../data/provenance/job-references.js';
+import { COPY_DEPTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
+import { type DiscoveredDataset, type DiscoveredOutputList, discoveredDatasetId } from '../outputs/found.js';
+import { addInheritedAccess } from '../submit/new-access.js';
+import { contentComparisonKey } from './ranked-outcome.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
-type Output = Pick<FoundDataset, 'name' | 'extension' | 'visible' | 'content'> & { id: string; output?: string };
+type Output = Pick<DiscoveredDataset, 'name' | 'extension' | 'visible' | 'content'> & { id: string; output?: string };
 
 const NOTE = 'This job ran on two nodes while they could not reach each other. This is the result of the other run.';
 
-const twinOf = (id: string, result: string | undefined) => derivedId(id, `other run/${result}`);
-const twinName = (name: string) => `${clip(name, 1000)} (other run)`;
+const twinOf = (id: string, result: string | undefined) => deriveEntityId(id, `other run/${result}`);
+const twinName = (name: string) => `${clipText(name, 1000)} (other run)`;
 
 /** Builds the entries that save a second run as a separate job. Empty if its outputs are identical or were purged. */
-export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, found: FoundList | undefined): Draft[] {
+export function buildDuplicateRunEntries(
+  view: AccountView,
+  job: JobRecord,
+  run: Outcome,
+  found: DiscoveredOutputList | undefined,
+): DraftEntry[] {
   const twin = (id: string) => twinOf(id, run.result);
   const outputs = outputsOf(view, job, run, found).filter(({ id }) => !view.get('dataset', id)?.purged);
   if (view.get('history', job.history)?.purged || !differs(view, job, outputs, found)) return [];
@@ -44,12 +59,12 @@ export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, 
   let hid = view.nextHid(job.history);
   const datasets = outputs.map(({ id, name, ...output }) => {
     const original = view.get('dataset', id);
-    const access = original && restrictionOf(view, original);
-    return draftOf('dataset.created', {
+    const access = original && getRequiredRoles(view, original);
+    return createDraftEntry('dataset.created', {
       ...base,
       ...output,
       id: twin(id),
-      uuid: uuidOf(twin(id)),
+      uuid: deriveDatasetUuid(twin(id)),
       hid: hid++,
       name: twinName(original?.name ?? name),
       info: NOTE,
@@ -66,13 +81,13 @@ export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, 
     const members = found?.collections[output]?.map(({ identifiers, key }) => ({
       identifiers,
       kind: 'dataset' as const,
-      id: element(foundId(job.id, key)),
+      id: element(discoveredDatasetId(job.id, key)),
     }));
-    const level = members ? levelFrom(members) : levelOf(view, original, element);
+    const level = members ? buildElementTree(members) : levelOf(view, original, element);
     const visible = original.parent === undefined && original.visible !== false;
     return collectionDrafts(original, level, { ...base, id: twin(id), hid: hid++, visible });
   });
-  const renamed = renamedJob(
+  const renamed = remapJobItemIds(
     asSubmitted(job),
     (_, id) => id,
     (kind, id) => (kind === 'collection' || kept.has(id) ? twin(id) : undefined),
@@ -90,15 +105,15 @@ export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, 
     createdAt,
   };
   // The outcome precedes the job, so that a node with only a part of these entries never runs it.
-  return withNewAccess(view, [
-    ...withFileDrafts(datasets),
+  return addInheritedAccess(view, [
+    ...splitLongFileLists(datasets),
     ...collections,
-    draftOf('job.outcome', { ...run, id: base.job }),
-    draftOf('job.submitted', { ...submitted, id: base.job }),
+    createDraftEntry('job.outcome', { ...run, id: base.job }),
+    createDraftEntry('job.submitted', { ...submitted, id: base.job }),
   ]);
 }
 
-function outputsOf(view: AccountView, job: JobRecord, run: Outcome, found: FoundList | undefined): Output[] {
+function outputsOf(view: AccountView, job: JobRecord, run: Outcome, found: DiscoveredOutputList | undefined): Output[] {
   const declared = Object.entries(job.outputs).flatMap(([output, id]) => {
     const [record, content] = [view.get('dataset', id), run.outputs[output]];
     if (record === undefined || content === undefined) return [];
@@ -107,7 +122,7 @@ function outputsOf(view: AccountView, job: JobRecord, run: Outcome, found: Found
     return [{ id, output, name, visible, extension: content.extension, content: { ...content, files } }];
   });
   const discovered = (found?.datasets ?? []).map(({ key, name, extension, visible, content }) => ({
-    id: foundId(job.id, key),
+    id: discoveredDatasetId(job.id, key),
     name,
     extension,
     visible,
@@ -116,31 +131,37 @@ function outputsOf(view: AccountView, job: JobRecord, run: Outcome, found: Found
   return [...declared, ...discovered];
 }
 
-function differs(view: AccountView, job: JobRecord, outputs: readonly Output[], found: FoundList | undefined): boolean {
-  if (outputs.some(({ id, content }) => bytesOf(content) !== bytesOf(contentById(view, id)))) return true;
+function differs(
+  view: AccountView,
+  job: JobRecord,
+  outputs: readonly Output[],
+  found: DiscoveredOutputList | undefined,
+): boolean {
+  if (outputs.some(({ id, content }) => contentComparisonKey(content) !== contentComparisonKey(contentById(view, id))))
+    return true;
   return Object.entries(found?.collections ?? {}).some(([output, elements]) => {
     const shown = view.get('collection', job.outputCollections?.[output] ?? '');
     const members = elements.map(({ identifiers, key }) => ({
       identifiers,
       kind: 'dataset' as const,
-      id: foundId(job.id, key),
+      id: discoveredDatasetId(job.id, key),
     }));
-    return idsIn(levelFrom(members)).join() !== idsIn(shown ? levelOf(view, shown, (id) => id) : []).join();
+    return idsIn(buildElementTree(members)).join() !== idsIn(shown ? levelOf(view, shown, (id) => id) : []).join();
   });
 }
 
-function idsIn(level: Level): string[] {
+function idsIn(level: ElementTree): string[] {
   return level.flatMap((one) => ('inner' in one ? idsIn(one.inner) : [one.id]));
 }
 
 /**
  * Builds the entries that point a finished job at the inputs that it actually read. Empty if they are already correct.
  */
-export function inputDrafts(view: AccountView, shown: JobRecord): Draft[] {
+export function buildInputCorrections(view: AccountView, shown: JobRecord): DraftEntry[] {
   const { outcome } = shown;
   if (outcome === undefined) return [];
   const job = asSubmitted(shown);
-  const drafts: Draft[] = [];
+  const drafts: DraftEntry[] = [];
   const read = new Map<string, string>();
   let hid = view.nextHid(job.history);
   for (const { kind, id } of Object.values(job.inputs).flat()) {
@@ -158,35 +179,39 @@ export function inputDrafts(view: AccountView, shown: JobRecord): Draft[] {
   }
   const replaced = [...read].filter(([id, other]) => id !== other);
   if (replaced.length === 0 && job === shown) return [];
-  const { inputs, params } = renamedJob(job, (_, id) => read.get(id) ?? id);
+  const { inputs, params } = remapJobItemIds(job, (_, id) => read.get(id) ?? id);
   if (JSON.stringify(inputs) === JSON.stringify(shown.inputs)) return drafts;
   const submittedInputs = Object.fromEntries(replaced.map(([id, other]) => [other, id]));
-  return [...drafts, draftOf('job.inputs', { id: job.id, inputs, params, submittedInputs })];
+  return [...drafts, createDraftEntry('job.inputs', { id: job.id, inputs, params, submittedInputs })];
 }
 
 function asSubmitted(job: JobRecord): JobRecord {
   const { submittedInputs } = job;
-  return submittedInputs ? renamedJob(job, (_, id) => submittedInputs[id] ?? id) : job;
+  return submittedInputs ? remapJobItemIds(job, (_, id) => submittedInputs[id] ?? id) : job;
 }
 
 /** Returns the dataset whose content the run `reader` actually read for the input `id`. */
 function datasetRead(view: AccountView, id: string, reader: Outcome): string {
   const blob = reader.inputBlobs?.[id];
   const content = contentById(view, id);
-  if (blob !== undefined && blob === mainFile(content)?.id && !content?.files.some(({ role }) => role === 'extra'))
+  if (
+    blob !== undefined &&
+    blob === getPrimaryFile(content)?.id &&
+    !content?.files.some(({ role }) => role === 'extra')
+  )
     return id;
   let source: DatasetRecord | undefined = view.get('dataset', id);
   for (let step = 0; source !== undefined && step < COPY_DEPTH_MAX; step++) {
-    const hasBlob = (one: string) => blob === undefined || mainFile(contentById(view, one))?.id === blob;
+    const hasBlob = (one: string) => blob === undefined || getPrimaryFile(contentById(view, one))?.id === blob;
     const versions = versionsOf(view, 'dataset', source).filter((one) => hasBlob(one.id));
     const read = likeliest(versions, reader);
     if (read !== undefined && read !== source.id)
-      return bytesOf(contentById(view, read)) === bytesOf(content) ? id : read;
+      return contentComparisonKey(contentById(view, read)) === contentComparisonKey(content) ? id : read;
     // Stop at a copy that has its own matching content. It can only differ if both nodes created the copy.
     if (source.content !== undefined && hasBlob(source.id)) break;
     source = view.get('dataset', source.copiedFrom ?? '');
   }
-  return (blob !== undefined && blob !== mainFile(content)?.id && twinWithBlob(view, id, blob)) || id;
+  return (blob !== undefined && blob !== getPrimaryFile(content)?.id && twinWithBlob(view, id, blob)) || id;
 }
 
 /**
@@ -196,7 +221,7 @@ function datasetRead(view: AccountView, id: string, reader: Outcome): string {
 function twinWithBlob(view: AccountView, id: string, blob: string): string | undefined {
   for (const job of view.jobsWithRivals?.() ?? []) {
     const twin = versionsOf(view, 'dataset', { id, job }).find(
-      (one) => mainFile(contentById(view, one.id))?.id === blob,
+      (one) => getPrimaryFile(contentById(view, one.id))?.id === blob,
     );
     if (twin) return twin.id;
   }
@@ -208,8 +233,8 @@ function collectionRead(view: AccountView, collection: CollectionRecord, reader:
   const blobs = new Set(Object.values(reader.inputBlobs ?? {}));
   const versions = versionsOf(view, 'collection', collection);
   const matching = versions.filter(({ id }) =>
-    [...datasetsIn(view, view.get('collection', id) as CollectionRecord)].every((dataset) =>
-      blobs.has(mainFile(contentOf(view, dataset))?.id ?? ''),
+    [...iterateCollectionDatasets(view, view.get('collection', id) as CollectionRecord)].every((dataset) =>
+      blobs.has(getPrimaryFile(getDatasetContent(view, dataset))?.id ?? ''),
     ),
   );
   return likeliest(matching.length > 0 ? matching : versions, reader) ?? collection.id;
@@ -243,10 +268,10 @@ function likeliest(versions: readonly Version[], reader: Outcome): string | unde
 
 function contentById(view: AccountView, id: string) {
   const dataset = view.get('dataset', id);
-  return dataset && contentOf(view, dataset);
+  return dataset && getDatasetContent(view, dataset);
 }
 
-function levelOf(view: AccountView, { elements }: CollectionRecord, rename: (dataset: string) => string): Level {
+function levelOf(view: AccountView, { elements }: CollectionRecord, rename: (dataset: string) => string): ElementTree {
   return elements.map(({ identifier, kind, id }) => {
     const inner = kind === 'collection' ? view.get('collection', id) : undefined;
     return inner ? { identifier, inner: levelOf(view, inner, rename) } : { identifier, kind, id: rename(id) };
@@ -255,14 +280,20 @@ function levelOf(view: AccountView, { elements }: CollectionRecord, rename: (dat
 
 function collectionDrafts(
   { name, collectionType, sheet }: CollectionRecord,
-  level: Level,
+  level: ElementTree,
   place: Pick<EntryPayload<'collection.created'>, 'id' | 'history' | 'hid' | 'createdAt' | 'visible' | 'job'>,
-): Draft[] {
+): DraftEntry[] {
   const { id, history, hid, createdAt } = place;
   const columns = sheet ? { sheet: { ...sheet, rows: {} } } : {};
   return [
-    ...levelDrafts(id, level, { history, hid, createdAt, collectionType }),
-    ...rowDrafts(id, sheet?.rows ?? {}),
-    draftOf('collection.created', { ...place, ...columns, name: twinName(name), collectionType, elements: [] }),
+    ...buildElementTreeDrafts(id, level, { history, hid, createdAt, collectionType }),
+    ...buildSheetRowDrafts(id, sheet?.rows ?? {}),
+    createDraftEntry('collection.created', {
+      ...place,
+      ...columns,
+      name: twinName(name),
+      collectionType,
+      elements: [],
+    }),
   ];
 }

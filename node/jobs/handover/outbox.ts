@@ -9,30 +9,35 @@
  * retained outcomes are also resent on reconnecting. This avoids having to wait until the entry is safe.
  */
 
-import { blobsNamedBy, draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { DAY_MS } from '../../../protocol/deletion/verdict.js';
+import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import { blobIdsIn } from '../../../protocol/log/blob-needs.js';
+import { extractBlobIds } from '../../../protocol/log/blob-needs.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { jobErrors } from '../errors.js';
-import { isFenced } from '../lending/fence.js';
+import { isOutcomeFenced } from '../lending/fence.js';
 import { JOB_NAMESPACES } from '../namespaces.js';
-import { blobsOfFound, type FoundList, foundDrafts, readFound } from '../outputs/found.js';
-import { withoutRun } from '../outputs/outcome.js';
-import { withNewAccess } from '../submit/new-access.js';
-import { isOutranked, rankedOutcome } from './ranked-outcome.js';
-import { GRACE_MAX_MS } from './remote-runs.js';
+import {
+  buildDiscoveredEntries,
+  type DiscoveredOutputList,
+  listDiscoveredBlobIds,
+  readDiscoveredList,
+} from '../outputs/found.js';
+import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
+import { addInheritedAccess } from '../submit/new-access.js';
+import { assignOutcomeRank, isOutcomeOutranked } from './ranked-outcome.js';
+import { REMOTE_JOB_GRACE_MS_MAX } from './remote-runs.js';
 
 /** Sends job reports to an account's home node. The composition root injects the network adapter. */
-export interface HomeLine {
+export interface HomeNodeClient {
   /** Sends a job outcome. Resolves once the home node has fsynced it. */
   deliver(account: string, outcome: JobOutcome, signal: AbortSignal): Promise<void>;
   /** Reports that this node has abandoned the job. Resolves once the home node has received the report. */
@@ -43,30 +48,30 @@ export interface HomeLine {
 const PERMANENT_ERRORS = ['jobs/bad-outcome', 'log/too-large', 'log/invalid-entry', 'wire/too-large'];
 
 /** How long delivered outcomes are retained for resending. */
-export const DELIVERED_KEPT_MS = DAY_MS;
+export const OUTCOME_RETENTION_MS = DAY_MS;
 /** Maximum number of delivered outcomes to retain. The oldest are evicted first. */
-export const DELIVERED_MAX = 1000;
+export const RETAINED_OUTCOMES_MAX = 1000;
 const REPEAT_PAUSE = { firstMs: 1000, mostMs: 60_000 };
 
 /** The client used by a standalone node. Every call fails, so outcomes stay in the outbox until the account returns. */
-export const noOtherHome: HomeLine = {
+export const standaloneHomeNodeClient: HomeNodeClient = {
   deliver: (_account, outcome) => Promise.reject(jobErrors('no-home', { job: outcome.id })),
   gaveUp: (_account, job) => Promise.reject(jobErrors('no-home', { job })),
 };
 
-export interface OutboxDeps {
+export interface JobOutcomeOutboxDeps {
   log: AccountLog;
   leases: LeaseSource;
   store: Store;
   blobs: Pick<BlobStore, 'read'>;
   clock: Clock;
   logger: Logger;
-  home: Pick<HomeLine, 'deliver'>;
+  home: Pick<HomeNodeClient, 'deliver'>;
   /** Called when the outcome of a run in a lent slot has left the outbox. */
   onLoanEnded?: (account: string) => void;
 }
 
-export interface OutboxOptions {
+export interface JobOutcomeOutboxOptions {
   retryMs: number;
   retryMaxMs: number;
 }
@@ -81,8 +86,8 @@ interface PendingOutcome {
 /** An acknowledged outcome. `deliveredAt` is in Unix milliseconds. */
 type DeliveredOutcome = PendingOutcome & { deliveredAt: number };
 
-export class Outbox implements Part {
-  private readonly background: Background;
+export class JobOutcomeOutbox implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private readonly pending = new Map<string, PendingOutcome>();
   private readonly delivered = new Map<string, DeliveredOutcome>();
   /** Cache of each outcome's blobs. A home node requests them one by one, so rereading the list would be quadratic. */
@@ -93,10 +98,10 @@ export class Outbox implements Part {
   private wake = new AbortController();
 
   constructor(
-    private readonly deps: OutboxDeps,
-    private readonly options: OutboxOptions,
+    private readonly deps: JobOutcomeOutboxDeps,
+    private readonly options: JobOutcomeOutboxOptions,
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -136,8 +141,8 @@ export class Outbox implements Part {
   async erase(account: string, onOutputs: (blobs: Iterable<string>) => Promise<void>): Promise<void> {
     for (const [key, { account: owner, outcome }] of [...this.pending, ...this.delivered]) {
       if (owner !== account) continue;
-      const found = await readFound(this.deps.blobs, outcome).catch(() => undefined);
-      await onOutputs(blobIdsIn(JSON.stringify([outcome, found])));
+      const found = await readDiscoveredList(this.deps.blobs, outcome).catch(() => undefined);
+      await onOutputs(extractBlobIds(JSON.stringify([outcome, found])));
       await this.deps.store.commit([removal(key)]);
       this.pending.delete(key);
       this.delivered.delete(key);
@@ -155,9 +160,9 @@ export class Outbox implements Part {
 
   private async readFiles(outcome: JobOutcome): Promise<ReadonlySet<string>> {
     // Evict a failed read from the cache, so that the next request retries.
-    const found = await readFound(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
-    const named = blobsNamedBy(draftOf('job.outcome', outcome)).map(({ blob }) => blob);
-    return new Set([...named, ...blobsOfFound(found)]);
+    const found = await readDiscoveredList(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
+    const named = getReferencedBlobs(createDraftEntry('job.outcome', outcome)).map(({ blob }) => blob);
+    return new Set([...named, ...listDiscoveredBlobIds(found)]);
   }
 
   /**
@@ -192,7 +197,7 @@ export class Outbox implements Part {
     for (;;) {
       try {
         if (this.deps.leases.current(account) !== undefined) {
-          const found = await readFound(this.deps.blobs, outcome);
+          const found = await readDiscoveredList(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, also);
           return;
         }
@@ -212,7 +217,7 @@ export class Outbox implements Part {
       const entry: PendingOutcome = { account, outcome, ...(isLoan ? { isLoan } : {}) };
       try {
         const known = (await this.deps.log.view(account)).get('job', outcome.id);
-        if (rankedOutcome(outcome, known) === undefined) {
+        if (assignOutcomeRank(outcome, known) === undefined) {
           await this.deps.store.commit([...also]);
           return;
         }
@@ -241,14 +246,14 @@ export class Outbox implements Part {
    */
   repeatDelivered(): void {
     if (this.delivered.size === 0) return;
-    const round = { keys: new Set(this.delivered.keys()), until: this.deps.clock.monotonic() + DELIVERED_KEPT_MS };
+    const round = { keys: new Set(this.delivered.keys()), until: this.deps.clock.monotonic() + OUTCOME_RETENTION_MS };
     this.repeating = round;
     this.background.run('resending delivered job outcomes', async (signal) => {
       const { clock } = this.deps;
       for (let failures = 0; this.repeating === round && clock.monotonic() < round.until; failures++) {
         await this.repeat(round.keys, signal);
         if (round.keys.size === 0) return;
-        await sleep(clock, pauseAfter(failures, REPEAT_PAUSE), signal);
+        await sleep(clock, getExponentialDelayMs(failures, REPEAT_PAUSE), signal);
       }
     });
   }
@@ -266,7 +271,7 @@ export class Outbox implements Part {
       const { account, outcome } = one;
       try {
         if (leases.current(account) === undefined) await home.deliver(account, outcome, signal);
-        else await appendOutcome(log, account, outcome, await readFound(blobs, outcome), []);
+        else await appendOutcome(log, account, outcome, await readDiscoveredList(blobs, outcome), []);
         if (this.isExpired(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
       } catch (error) {
         if (isDomainError(error) && PERMANENT_ERRORS.includes(error.code)) continue;
@@ -297,7 +302,7 @@ export class Outbox implements Part {
       if (!this.pending.has(key)) return;
       try {
         if (this.deps.leases.current(account) !== undefined) {
-          const found = await readFound(this.deps.blobs, outcome);
+          const found = await readDiscoveredList(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
         } else {
           await this.deps.home.deliver(account, outcome, signal);
@@ -310,7 +315,7 @@ export class Outbox implements Part {
       } catch (error) {
         signal.throwIfAborted();
         const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);
-        if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > GRACE_MAX_MS))
+        if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > REMOTE_JOB_GRACE_MS_MAX))
           return this.dropLoan(made.id);
         // The replacement need not be stored: after a restart, the original outcome is rejected and replaced again.
         const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
@@ -327,7 +332,7 @@ export class Outbox implements Part {
   /** Marks an outcome as delivered, and evicts expired and excess outcomes in the same write. */
   private async markDelivered(key: string, one: DeliveredOutcome): Promise<void> {
     const { delivered } = this;
-    const excess = delivered.size + 1 - DELIVERED_MAX;
+    const excess = delivered.size + 1 - RETAINED_OUTCOMES_MAX;
     const over = [...delivered].filter(([, old], index) => index < excess || this.isExpired(old)).map(([old]) => old);
     const value = JSON.stringify(one);
     await this.deps.store.commit([{ ns: JOB_NAMESPACES.outbox, key, value }, ...over.map(removal)]);
@@ -336,7 +341,7 @@ export class Outbox implements Part {
   }
 
   private isExpired({ deliveredAt }: DeliveredOutcome): boolean {
-    return this.deps.clock.now() - deliveredAt > DELIVERED_KEPT_MS;
+    return this.deps.clock.now() - deliveredAt > OUTCOME_RETENTION_MS;
   }
 
   /** Returns an error outcome to replace a permanently rejected one, or undefined if the error is temporary. */
@@ -346,13 +351,13 @@ export class Outbox implements Part {
     const job = view.get('job', outcome.id);
     if (job === undefined) return undefined;
     this.deps.logger.warn({ job: outcome.id, err: error }, 'job outcome was permanently rejected, failing the job');
-    return withoutRun(view, job, outcome, 'error', `The outputs could not be saved: ${error.message}`);
+    return buildOutcomeWithoutRun(view, job, outcome, 'error', `The outputs could not be saved: ${error.message}`);
   }
 
   private async pause(failures: number): Promise<void> {
     const { signal } = this.background;
     const { retryMs, retryMaxMs } = this.options;
-    const ms = pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs });
+    const ms = getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs });
     signal.throwIfAborted();
     await sleep(this.deps.clock, ms, AbortSignal.any([signal, this.wake.signal])).catch(() => signal.throwIfAborted());
   }
@@ -372,28 +377,34 @@ export async function appendOutcome(
   log: AccountLog,
   account: string,
   outcome: JobOutcome,
-  found: FoundList | undefined,
+  found: DiscoveredOutputList | undefined,
   also: readonly StoreOp[],
 ): Promise<void> {
   await log.append(account, (view) => ({
-    drafts: isFenced(view.get('job', outcome.id), outcome) ? [] : outcomeDrafts(view, outcome, found),
+    drafts: isOutcomeFenced(view.get('job', outcome.id), outcome) ? [] : buildOutcomeEntries(view, outcome, found),
     also: [...also],
   }));
 }
 
-export function outcomeDrafts(view: AccountView, reported: JobOutcome, found: FoundList | undefined): Draft[] {
+export function buildOutcomeEntries(
+  view: AccountView,
+  reported: JobOutcome,
+  found: DiscoveredOutputList | undefined,
+): DraftEntry[] {
   const job = view.get('job', reported.id);
-  const outcome = rankedOutcome(reported, job);
+  const outcome = assignOutcomeRank(reported, job);
   if (outcome === undefined) return [];
   // The datasets of a second successful result are created by result-conflicts.ts.
-  const made = isOutranked(outcome, job?.outcome) ? [] : withNewAccess(view, foundDrafts(view, outcome, found));
+  const made = isOutcomeOutranked(outcome, job?.outcome)
+    ? []
+    : addInheritedAccess(view, buildDiscoveredEntries(view, outcome, found));
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its datasets.
-  return [...made, draftOf('job.outcome', outcome)];
+  return [...made, createDraftEntry('job.outcome', outcome)];
 }
 
 /** Whether the outcome would have no effect, because it is a duplicate, outranked or fenced off. */
-export function isTooLate(outcome: JobOutcome, job: JobRecord | undefined): boolean {
-  return rankedOutcome(outcome, job) === undefined || isFenced(job, outcome);
+export function isOutcomeObsolete(outcome: JobOutcome, job: JobRecord | undefined): boolean {
+  return assignOutcomeRank(outcome, job) === undefined || isOutcomeFenced(job, outcome);
 }
 
 function isNotHomeError(error: unknown): boolean {

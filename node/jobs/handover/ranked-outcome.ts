@@ -3,8 +3,8 @@
  * attempt), so the writer chooses that pair to make a success outrank a failure. See decision 073.
  */
 import { createHash } from 'node:crypto';
-import type { Content, JobOutcome } from '../../../protocol/account/entries.js';
-import { outcomeRank } from '../../../protocol/account/outcome-rank.js';
+import type { DatasetContent, JobOutcome } from '../../../protocol/account/entries.js';
+import { getOutcomeRank } from '../../../protocol/account/outcome-rank.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
@@ -12,27 +12,27 @@ type Outcome = Omit<JobOutcome, 'id'>;
 /**
  * Whether the run produced no result. Includes cancellation, since the job may already have succeeded on another node.
  */
-export function isFailure({ state }: Outcome): boolean {
+export function isFailedOutcome({ state }: Outcome): boolean {
   return state === 'error' || state === 'failed' || state === 'deleted';
 }
 
 /** Whether the `known` outcome ranks at least as high as the new one, and so stays visible. */
-export function isOutranked(outcome: JobOutcome, known: Outcome | undefined): boolean {
+export function isOutcomeOutranked(outcome: JobOutcome, known: Outcome | undefined): boolean {
   if (known === undefined) return false;
-  const [[epoch, attempt], [knownEpoch, knownAttempt]] = [outcomeRank(outcome), outcomeRank(known)];
+  const [[epoch, attempt], [knownEpoch, knownAttempt]] = [getOutcomeRank(outcome), getOutcomeRank(known)];
   return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);
 }
 
 /** Returns the outcome with the rank under which to write it, or undefined if it is redundant. */
-export function rankedOutcome(outcome: JobOutcome, job: JobRecord | undefined): JobOutcome | undefined {
+export function assignOutcomeRank(outcome: JobOutcome, job: JobRecord | undefined): JobOutcome | undefined {
   const known = job?.outcome;
   // A run that ends after its job was cancelled changes nothing, unless another home has recorded and shown its result.
   if (known?.state === 'deleted' && !job?.outcomeRivals?.some((one) => isSameRun(one, outcome))) return undefined;
   if (outcome.state !== 'ok') {
-    if (isFailure(outcome) && known?.state === 'ok') return undefined;
+    if (isFailedOutcome(outcome) && known?.state === 'ok') return undefined;
     // Give failures epoch 0, below every lease in a network, so that a success on a disconnected node wins later.
-    const ranked = isFailure(outcome) ? { ...outcome, epoch: 0 } : outcome;
-    return isOutranked(ranked, known) ? undefined : ranked;
+    const ranked = isFailedOutcome(outcome) ? { ...outcome, epoch: 0 } : outcome;
+    return isOutcomeOutranked(ranked, known) ? undefined : ranked;
   }
   const good = { ...outcome, result: resultDigest(outcome) };
   if (known?.state === 'ok') {
@@ -42,12 +42,12 @@ export function rankedOutcome(outcome: JobOutcome, job: JobRecord | undefined): 
     // The user has already seen the known result, so store the new one with a lower rank.
     return isKnown ? undefined : { ...good, epoch: 0 };
   }
-  if (known === undefined || !isOutranked(good, known)) return good;
-  return isFailure(known) ? { ...good, epoch: known.epoch, attempt: known.attempt + 1 } : undefined;
+  if (known === undefined || !isOutcomeOutranked(good, known)) return good;
+  return isFailedOutcome(known) ? { ...good, epoch: known.epoch, attempt: known.attempt + 1 } : undefined;
 }
 
 /** Returns a key for comparing dataset contents. Index files are ignored, because they derive from the other files. */
-export function bytesOf(content: Pick<Content, 'files'> | undefined): string {
+export function contentComparisonKey(content: Pick<DatasetContent, 'files'> | undefined): string {
   const files = (content?.files ?? []).filter(({ role }) => role !== 'metadata');
   return JSON.stringify(files.map(({ path, blob }) => `${blob} ${path}`).sort());
 }
@@ -58,6 +58,6 @@ function isSameRun(a: Outcome, b: Outcome): boolean {
 
 export function resultDigest({ outputs, found }: Pick<Outcome, 'outputs' | 'found'>): string {
   const hash = createHash('sha256').update(found?.blob ?? '');
-  for (const name of Object.keys(outputs).sort()) hash.update(`\0${name}\0${bytesOf(outputs[name])}`);
+  for (const name of Object.keys(outputs).sort()) hash.update(`\0${name}\0${contentComparisonKey(outputs[name])}`);
   return hash.digest('hex').slice(0, 16);
 }

@@ -11,13 +11,13 @@
 import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 
-export interface ElsewhereJob {
+export interface RemoteJob {
   account: string;
   job: string;
   /** PeerId of the node that runs the job or has its uploaded files. */
@@ -35,15 +35,18 @@ export interface ElsewhereJob {
 }
 
 /** Job id → the node that runs the job, and its boot number if known. */
-export type RunsElsewhere = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
+export type RemoteRunsByJob = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
 
-export type PeerWord = Pick<PeerStatus, 'state' | 'routable' | 'boot' | 'awayUntil'>;
+export type PeerLivenessInfo = Pick<PeerStatus, 'state' | 'routable' | 'boot' | 'awayUntil'>;
 
 /** A job's status as reported by the node that runs it. `finished` means that the outcome is being delivered. */
-export type JobWord = 'running' | 'finished' | 'unknown';
+export type RemoteJobStatus = 'running' | 'finished' | 'unknown';
 
 /** Classifies a peer as reachable (`there`), unreachable (`silent`), or drained or revoked (`gone`). */
-export function peerGone(status: PeerWord | undefined, _boot?: number): 'there' | 'silent' | 'gone' {
+export function classifyPeerLiveness(
+  status: PeerLivenessInfo | undefined,
+  _boot?: number,
+): 'there' | 'silent' | 'gone' {
   if (status === undefined) return 'silent';
   if (status.state === 'drained' || status.state === 'revoked') return 'gone';
   return status.routable ? 'there' : 'silent';
@@ -54,21 +57,21 @@ export function peerGone(status: PeerWord | undefined, _boot?: number): 'there' 
  * wait equals the run's age at that time, so it costs no more than a rerun. The minimum `leastMs` does not apply to a
  * home node that failed unexpectedly, because most of its jobs are recent and their users are waiting.
  */
-export function graceOf(job: ElsewhereJob, silentAt: number, leastMs: number, isExpected: boolean): number {
-  if (job.isUpload) return leastMs * UPLOAD_GRACES;
+export function getReclaimGraceMs(job: RemoteJob, silentAt: number, leastMs: number, isExpected: boolean): number {
+  if (job.isUpload) return leastMs * UPLOAD_GRACE_MULTIPLIER;
   const ranMs = Math.max(0, silentAt - (job.startedAt ?? silentAt));
-  return Math.max(job.wasSilent && !isExpected ? 0 : leastMs, Math.min(ranMs, GRACE_MAX_MS));
+  return Math.max(job.wasSilent && !isExpected ? 0 : leastMs, Math.min(ranMs, REMOTE_JOB_GRACE_MS_MAX));
 }
 
-export interface ElsewhereDeps {
+export interface RemoteJobMonitorDeps {
   jobs: {
-    elsewhere(): ElsewhereJob[];
+    elsewhere(): RemoteJob[];
     /** Reclaims jobs from another node. `cause` is a clause that gives the reason. */
     reclaim(account: string, jobs: Iterable<string>, cause: string): Promise<void>;
   };
-  /** Queries a peer for the status of up to `ASK_JOBS_MAX` jobs. Rejects if the peer does not respond. */
-  ask(peer: string, jobs: readonly ElsewhereJob[], signal: AbortSignal): Promise<ReadonlyMap<string, JobWord>>;
-  peers: { status(peer: string): PeerWord | undefined; onChange(listener: () => void): () => void };
+  /** Queries a peer for the status of up to `JOBS_PER_STATUS_QUERY_MAX` jobs. Rejects if the peer does not respond. */
+  ask(peer: string, jobs: readonly RemoteJob[], signal: AbortSignal): Promise<ReadonlyMap<string, RemoteJobStatus>>;
+  peers: { status(peer: string): PeerLivenessInfo | undefined; onChange(listener: () => void): () => void };
   /** Whether this node receives peer liveness information, from the coordinator or else from other members. */
   coordinator: { readonly registered: boolean; onChange(listener: () => void): () => void };
   clock: Clock;
@@ -76,17 +79,17 @@ export interface ElsewhereDeps {
 }
 
 /** Minimum wait before reclaiming an unreachable node's runs, so that a brief outage does not run jobs twice. */
-export const ELSEWHERE_GRACE_MS = 60_000;
+export const REMOTE_JOB_GRACE_MS = 60_000;
 /**
  * Multiplier of the grace period for uploads, whose files exist nowhere else. The upload then fails, but that outcome
  * is superseded if the node returns and completes it (outcome-rank.ts).
  */
-export const UPLOAD_GRACES = 10;
+export const UPLOAD_GRACE_MULTIPLIER = 10;
 /** Maximum wait for an unreachable node's runs. After three days they are unlikely to have survived. */
-export const GRACE_MAX_MS = 72 * 3_600_000;
-export const ASK_FIRST_MS = 5000;
-export const ASK_LAST_MS = 600_000;
-export const ASK_JOBS_MAX = 500;
+export const REMOTE_JOB_GRACE_MS_MAX = 72 * 3_600_000;
+export const REMOTE_JOB_POLL_INITIAL_MS = 5000;
+export const REMOTE_JOB_POLL_MS_MAX = 600_000;
+export const JOBS_PER_STATUS_QUERY_MAX = 500;
 const QUERY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 5000;
 
@@ -104,9 +107,9 @@ interface PollState {
   boot: number | undefined;
 }
 
-export class Elsewhere implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class RemoteJobMonitor implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly silences = new Map<string, { since: number; unexpectedSince: number }>();
   private readonly polls = new Map<string, PollState>();
   /** Lender → monotonic time since which it has not responded to this node, even if other nodes can reach it. */
@@ -114,11 +117,11 @@ export class Elsewhere implements Part {
   private readonly releases: (() => void)[] = [];
 
   constructor(
-    private readonly deps: ElsewhereDeps,
-    private readonly options: { graceMs: number } = { graceMs: ELSEWHERE_GRACE_MS },
+    private readonly deps: RemoteJobMonitorDeps,
+    private readonly options: { graceMs: number } = { graceMs: REMOTE_JOB_GRACE_MS },
   ) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -165,7 +168,9 @@ export class Elsewhere implements Part {
     for (const [peer, jobs] of there) {
       const poll = this.schedulePoll(peer, jobs.length, now);
       if (poll.at <= now) {
-        poll.at = now + pauseAfter(poll.times++, { firstMs: ASK_FIRST_MS, mostMs: ASK_LAST_MS });
+        poll.at =
+          now +
+          getExponentialDelayMs(poll.times++, { firstMs: REMOTE_JOB_POLL_INITIAL_MS, mostMs: REMOTE_JOB_POLL_MS_MAX });
         due.push(this.queryPeer(peer, jobs, signal));
       }
       waits.push(poll.at - now);
@@ -177,17 +182,20 @@ export class Elsewhere implements Part {
   /** Groups remote jobs by whether their node is gone or reachable, and finds the next end of a grace period. */
   private classifyJobs(now: number) {
     const { jobs, peers, coordinator } = this.deps;
-    const lost: ElsewhereJob[] = [];
-    const outOfReach: ElsewhereJob[] = [];
-    const there = new Map<string, ElsewhereJob[]>();
+    const lost: RemoteJob[] = [];
+    const outOfReach: RemoteJob[] = [];
+    const there = new Map<string, RemoteJob[]>();
     const silent = new Set<string>();
     let next: number | undefined;
     for (const item of jobs.elsewhere()) {
       const { peer, isUpload } = item;
-      const liveness = coordinator.registered ? peerGone(peers.status(peer)) : 'there';
+      const liveness = coordinator.registered ? classifyPeerLiveness(peers.status(peer)) : 'there';
       const unansweredMs = now - ((item.isLent ? this.unanswered.get(peer) : undefined) ?? now);
       const { graceMs } = this.options;
-      if (unansweredMs > 0 && unansweredMs >= graceOf(item, this.deps.clock.now() - unansweredMs, graceMs, true)) {
+      if (
+        unansweredMs > 0 &&
+        unansweredMs >= getReclaimGraceMs(item, this.deps.clock.now() - unansweredMs, graceMs, true)
+      ) {
         lost.push(item);
       } else if (liveness === 'there') {
         const peerJobs = there.get(peer) ?? [];
@@ -203,7 +211,7 @@ export class Elsewhere implements Part {
         // An announced absence does not count for uploads, because their files return with the node.
         const since = isUpload ? silence.unexpectedSince : silence.since;
         const silentAt = this.deps.clock.now() - (now - since);
-        const left = since + graceOf(item, silentAt, this.options.graceMs, isExpected) - now;
+        const left = since + getReclaimGraceMs(item, silentAt, this.options.graceMs, isExpected) - now;
         if (left > 0) next = Math.min(next ?? left, left);
         else (isUpload ? outOfReach : lost).push(item);
       }
@@ -221,17 +229,17 @@ export class Elsewhere implements Part {
       known.jobs = jobs;
       return known;
     }
-    const at = Math.min(known?.at ?? Number.POSITIVE_INFINITY, now + (hasRestarted ? 0 : ASK_FIRST_MS));
+    const at = Math.min(known?.at ?? Number.POSITIVE_INFINITY, now + (hasRestarted ? 0 : REMOTE_JOB_POLL_INITIAL_MS));
     const poll = { at, times: 0, jobs, boot };
     this.polls.set(peer, poll);
     return poll;
   }
 
-  private async queryPeer(peer: string, jobs: readonly ElsewhereJob[], signal: AbortSignal): Promise<void> {
+  private async queryPeer(peer: string, jobs: readonly RemoteJob[], signal: AbortSignal): Promise<void> {
     try {
       await within(this.deps.clock, QUERY_TIMEOUT_MS, signal, async (limit) => {
-        for (let first = 0; first < jobs.length; first += ASK_JOBS_MAX) {
-          const some = jobs.slice(first, first + ASK_JOBS_MAX);
+        for (let first = 0; first < jobs.length; first += JOBS_PER_STATUS_QUERY_MAX) {
+          const some = jobs.slice(first, first + JOBS_PER_STATUS_QUERY_MAX);
           const statuses = await this.deps.ask(peer, some, limit);
           this.unanswered.delete(peer);
           await this.reclaim(
@@ -247,12 +255,12 @@ export class Elsewhere implements Part {
       if (poll === undefined || !jobs.some(({ isLent }) => isLent)) return;
       const now = this.deps.clock.monotonic();
       this.unanswered.set(peer, this.unanswered.get(peer) ?? now);
-      poll.at = now + ASK_FIRST_MS;
+      poll.at = now + REMOTE_JOB_POLL_INITIAL_MS;
       this.look();
     }
   }
 
-  private async reclaim(lost: readonly ElsewhereJob[], cause: string): Promise<void> {
+  private async reclaim(lost: readonly RemoteJob[], cause: string): Promise<void> {
     const accounts = new Map<string, string[]>();
     for (const { account, job } of lost) accounts.set(account, [...(accounts.get(account) ?? []), job]);
     for (const [account, jobs] of accounts) {

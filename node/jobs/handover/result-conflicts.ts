@@ -3,45 +3,45 @@
  * later jobs point at the result that they read. Unresolved conflicts are visible in the account log, so the work
  * resumes after a crash or a move.
  */
-import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
-import { unkeptResults } from '../../../protocol/account/kinds/job.js';
-import { type AccountView, hidOf, type JobRecord } from '../../../protocol/account/records.js';
+import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
+import { getUnsavedConflictingResults } from '../../../protocol/account/kinds/job.js';
+import { type AccountView, getHistoryItemNumber, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { readFound } from '../outputs/found.js';
-import { inputDrafts, otherRunDrafts } from './other-run.js';
-import { outcomeDrafts } from './outbox.js';
-import { isFailure } from './ranked-outcome.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { readDiscoveredList } from '../outputs/found.js';
+import { buildDuplicateRunEntries, buildInputCorrections } from './other-run.js';
+import { buildOutcomeEntries } from './outbox.js';
+import { isFailedOutcome } from './ranked-outcome.js';
 
-export interface ResultConflictsDeps {
+export interface ResultConflictResolverDeps {
   log: Pick<AccountLog, 'view' | 'append' | 'onApplied'>;
   leases: LeaseSource;
   blobs: Pick<BlobStore, 'has' | 'read'>;
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
   clock: Clock;
   logger: Logger;
-  background: Background;
+  background: BackgroundTasks;
 }
 
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
 /** Minimum interval between notifications per history. Mapping over a long list can cause thousands of conflicts. */
 const NOTIFY_INTERVAL_MS = 3_600_000;
 
-export class ResultConflicts {
+export class ResultConflictResolver {
   /** For each account being processed, the jobs that have finished since the last pass. */
   private readonly pending = new Map<string, { ended: Set<string>; isDue: boolean }>();
   /** For each account with conflicts, the epoch in which the inputs of all its jobs were last checked. */
   private readonly scanned = new Map<string, number>();
 
-  constructor(private readonly deps: ResultConflictsDeps) {}
+  constructor(private readonly deps: ResultConflictResolverDeps) {}
 
   /** Subscribes to new job outcomes. Returns a function that unsubscribes. */
   listen(): () => void {
@@ -74,7 +74,7 @@ export class ResultConflicts {
           );
           for (const job of jobs) work.ended.add(job);
           work.isDue = true;
-          await sleep(this.deps.clock, pauseAfter(failures++, RETRY), signal);
+          await sleep(this.deps.clock, getExponentialDelayMs(failures++, RETRY), signal);
         }
       }
       this.pending.delete(account);
@@ -97,16 +97,16 @@ export class ResultConflicts {
     // Collect errors per job, so that a file list on an unreachable node does not block the other conflicts.
     const errors = new Map<string, unknown>();
     for (const id of unresolved) {
-      for (const run of unkeptResults(view.get('job', id) ?? {})) {
+      for (const run of getUnsavedConflictingResults(view.get('job', id) ?? {})) {
         await this.saveResult(account, { ...run, id }, signal).catch((error: unknown) => errors.set(id, error));
       }
     }
-    const slices = new Slices('checking the inputs of jobs');
+    const slices = new EventLoopYielder('checking the inputs of jobs');
     const jobs =
       this.scanned.get(account) === epoch ? ended.flatMap((id) => view.get('job', id) ?? []) : view.list('job');
     for (const job of jobs) {
       signal.throwIfAborted();
-      if (inputDrafts(view, job).length > 0) await this.correctInputs(account, job.id);
+      if (buildInputCorrections(view, job).length > 0) await this.correctInputs(account, job.id);
       if (slices.isDue()) await slices.pause();
     }
     this.scanned.set(account, epoch);
@@ -117,23 +117,28 @@ export class ResultConflicts {
   private async saveResult(account: string, run: JobOutcome, signal: AbortSignal): Promise<void> {
     const { log, blobs, bringBlob, clock, logger } = this.deps;
     if (run.found && !blobs.has(run.found.blob)) await bringBlob(account, run.found.blob, signal);
-    const found = await readFound(blobs, run);
+    const found = await readDiscoveredList(blobs, run);
     this.scanned.delete(account);
     await log.append(account, (view) => {
       const job = view.get('job', run.id);
-      if (job?.outcome === undefined || !unkeptResults(job).some(({ result }) => result === run.result)) return [];
+      if (job?.outcome === undefined || !getUnsavedConflictingResults(job).some(({ result }) => result === run.result))
+        return [];
       // Home nodes on earlier releases write failures at full rank, so a failure may be hiding this successful run.
-      if (isFailure(job.outcome)) return outcomeDrafts(view, run, found);
-      const drafts = otherRunDrafts(view, job, run, found);
+      if (isFailedOutcome(job.outcome)) return buildOutcomeEntries(view, run, found);
+      const drafts = buildDuplicateRunEntries(view, job, run, found);
       const notifications = drafts.length > 0 && !job.cancelled ? notificationDrafts(view, job, clock.now()) : [];
-      return [...drafts, ...notifications, draftOf('job.result_kept', { id: job.id, result: run.result as string })];
+      return [
+        ...drafts,
+        ...notifications,
+        createDraftEntry('job.result_kept', { id: job.id, result: run.result as string }),
+      ];
     });
     logger.info({ account, job: run.id, executor: run.executor }, 'saved the second result of a job that ran twice');
   }
 
   private async correctInputs(account: string, id: string): Promise<void> {
     try {
-      await this.deps.log.append(account, (view) => inputDrafts(view, view.get('job', id) as JobRecord));
+      await this.deps.log.append(account, (view) => buildInputCorrections(view, view.get('job', id) as JobRecord));
     } catch (error) {
       if (!isDomainError(error, 'log/too-large')) throw error;
       this.deps.logger.warn(
@@ -144,17 +149,17 @@ export class ResultConflicts {
   }
 }
 
-function notificationDrafts(view: AccountView, job: JobRecord, now: number): Draft[] {
-  const id = derivedId(job.history, `other runs/${Math.floor(now / NOTIFY_INTERVAL_MS)}`);
+function notificationDrafts(view: AccountView, job: JobRecord, now: number): DraftEntry[] {
+  const id = deriveEntityId(job.history, `other runs/${Math.floor(now / NOTIFY_INTERVAL_MS)}`);
   if (view.get('notification', id) !== undefined) return [];
   const first = view.get('dataset', Object.values(job.outputs)[0] ?? '');
   // The message is rendered as Markdown, so it links to the history instead of quoting a name.
   const message =
-    `While two nodes could not reach each other, both ran the same job${first ? ` (dataset ${hidOf(first)})` : ''}, ` +
+    `While two nodes could not reach each other, both ran the same job${first ? ` (dataset ${getHistoryItemNumber(first)})` : ''}, ` +
     `and the results differ. Both are in [the history](/histories/view?id=${job.history}): search it for "other run", ` +
     'also among the hidden items. The details of each later job show which result it read.';
   return [
-    draftOf('notification.received', {
+    createDraftEntry('notification.received', {
       id,
       source: 'galaxy',
       variant: 'warning',

@@ -2,9 +2,9 @@
  * URL paths of interactive tool entry points. A path contains the job id and an index, so nothing needs to be stored.
  */
 
-export const PATH_ROOT = '/interactivetool/';
+export const INTERACTIVE_TOOL_PATH_ROOT = '/interactivetool/';
 
-export interface Address {
+export interface EntryPointAddress {
   job: string;
   /** Index of the entry point among those of its tool. */
   index: number;
@@ -13,17 +13,17 @@ export interface Address {
 const PATH = /^\/interactivetool\/ep\/([0-9a-f]{16})\/(0|[1-9]\d?)((?:[/?].*)?)$/;
 
 /** Returns the entry point's URL path prefix, without a trailing slash. */
-export function prefixOf({ job, index }: Address): string {
-  return `${PATH_ROOT}ep/${job}/${index}`;
+export function entryPointPathPrefix({ job, index }: EntryPointAddress): string {
+  return `${INTERACTIVE_TOOL_PATH_ROOT}ep/${job}/${index}`;
 }
 
 /** Returns the URL path of the entry point's start page. */
-export function targetOf(address: Address, url: string): string {
-  return `${prefixOf(address)}/${url.replace(/^\/+/, '')}`;
+export function entryPointStartPath(address: EntryPointAddress, url: string): string {
+  return `${entryPointPathPrefix(address)}/${url.replace(/^\/+/, '')}`;
 }
 
 /** Parses an entry point's URL. `rest` is everything after the prefix, including the query. */
-export function readAddress(url: string): (Address & { rest: string }) | undefined {
+export function parseEntryPointUrl(url: string): (EntryPointAddress & { rest: string }) | undefined {
   const [, job, index, rest = ''] = PATH.exec(url) ?? [];
   return job === undefined ? undefined : { job, index: Number(index), rest };
 }

@@ -10,13 +10,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readlink } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { z } from 'zod';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
-import { ENTER_PROGRAM } from '../../toolbox/requirements/interactive-needs.js';
-import type { ContainerPlace, RunSpec } from '../run-spec.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { NSENTER_PROGRAM } from '../../toolbox/requirements/interactive-needs.js';
+import type { ContainerSpec, RunSpec } from '../run-spec.js';
 import { containerName } from '../runners/container.js';
-import { asking } from '../runners/local.js';
+import { createCommandExecutor } from '../runners/local.js';
 
-export interface Connector {
+export interface PortConnector {
   /** Connects to a port inside the container. The message of a rejection is a clause for the user. */
   connect(port: number, signal: AbortSignal): Promise<Socket>;
   close(): void;
@@ -35,26 +35,26 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 const STDERR_CHARS_MAX = 300;
 const responseSchema = z.object({ id: z.number() });
 
-export class ContainerConnector implements Connector {
+export class ContainerConnector implements PortConnector {
   private helper: Promise<ChildProcess> | undefined;
   private readonly pending = new Map<number, (socket: Socket | Error) => void>();
   private lastId = 0;
   private isClosed = false;
 
   /** `path` is the PATH used for jobs. */
-  constructor(private readonly run: { spec: RunSpec; place: ContainerPlace; path: string }) {}
+  constructor(private readonly run: { spec: RunSpec; place: ContainerSpec; path: string }) {}
 
   async connect(port: number, signal: AbortSignal): Promise<Socket> {
     this.helper ??= this.enter().catch((error: unknown) => {
       this.helper = undefined;
       throw error;
     });
-    const helper = await orAborted(this.helper, signal);
+    const helper = await raceWithAbortSignal(this.helper, signal);
     const id = ++this.lastId;
     const answered = new Promise<Socket | Error>((resolve) => this.pending.set(id, resolve));
     // Ignore send errors. A closed channel is reported when the helper exits.
     helper.send({ id, port }, () => {});
-    const result = await orAborted(answered, signal).finally(() => this.pending.delete(id));
+    const result = await raceWithAbortSignal(answered, signal).finally(() => this.pending.delete(id));
     if (result instanceof Error) throw result;
     return result;
   }
@@ -69,7 +69,7 @@ export class ContainerConnector implements Connector {
 
   private async enter(): Promise<ChildProcess> {
     const { spec, place, path } = this.run;
-    const ask = asking({ PATH: path, ...place.engineEnvironment });
+    const ask = createCommandExecutor({ PATH: path, ...place.engineEnvironment });
     const name = containerName({ spec, purpose: 'tool' });
     const { stdout } = await ask([place.engine, 'container', 'inspect', '--format={{.State.Pid}}', name]);
     const pid = Number(stdout.trim());
@@ -78,11 +78,15 @@ export class ContainerConnector implements Connector {
     const [theirs, ours] = await Promise.all([readlink(`/proc/${pid}/ns/user`), readlink('/proc/self/ns/user')]);
     const user = theirs === ours ? [] : ['--user', '--preserve-credentials'];
     if (this.isClosed) throw new Error('its job has finished');
-    const helper = spawn(ENTER_PROGRAM, [`--target=${pid}`, ...user, '--net', '--', process.execPath, '-e', PROGRAM], {
-      cwd: '/',
-      env: { PATH: path },
-      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-    });
+    const helper = spawn(
+      NSENTER_PROGRAM,
+      [`--target=${pid}`, ...user, '--net', '--', process.execPath, '-e', PROGRAM],
+      {
+        cwd: '/',
+        env: { PATH: path },
+        stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      },
+    );
     this.follow(helper);
     return helper;
   }

@@ -5,7 +5,7 @@ export const interactiveErrors = defineErrors('interactive', {
   batch: {
     kind: 'bad-request',
     say: "This node's routing rules send {tool} to {system}, but interactive tools can only run on the node's own machine.",
-    mend: 'Ask the administrator to give the tool an environment whose runner is local (docs/ROUTING.md).',
+    mend: 'Ask the administrator to give the tool an environment whose runner is local (docs/tools/routing.md).',
   },
   unknown: {
     kind: 'not-found',

@@ -11,25 +11,25 @@
 
 import type { FailureRule } from '../../toolbox/tool.js';
 import type { RunSpec } from '../run-spec.js';
-import { quoted } from '../runners/enclosed.js';
-import { targetOf } from './addresses.js';
+import { quoteForShell } from '../runners/enclosed.js';
+import { entryPointStartPath } from './addresses.js';
 import { interactiveErrors } from './errors.js';
 
 const ANY_FAILURE: FailureRule = { when: 'exit-code', from: 1, to: 255, level: 'fatal', description: '' };
 
-export function finishFile(folder: string): string {
+export function interactiveStopFilePath(folder: string): string {
   return `${folder}/finish`;
 }
 
 /** Adapts the specification if the tool is interactive. `walltimeMs` applies unless the job has a shorter limit. */
-export function asInteractive(spec: RunSpec, tool: string, walltimeMs: number | undefined): RunSpec {
+export function adaptSpecForInteractiveTool(spec: RunSpec, tool: string, walltimeMs: number | undefined): RunSpec {
   const { work, job, folder, limits, batch } = spec;
   if (work.kind !== 'command' || work.command.entryPoints === undefined) return spec;
   if (batch !== undefined) throw interactiveErrors('batch', { tool, system: batch.system });
   const { command, place } = work;
   if (place?.kind !== 'container') throw new Error(`the interactive tool ${tool} has no container`);
   const paths = work.command.entryPoints.flatMap(({ url, variables }, index) =>
-    variables.map((name) => [name, targetOf({ job, index }, url).replace(/\/+$/, '')] as const),
+    variables.map((name) => [name, entryPointStartPath({ job, index }, url).replace(/\/+$/, '')] as const),
   );
   const own = `${folder}/interactive_script.sh`;
   const walltimes = [limits.walltimeMs, walltimeMs].filter((ms) => typeof ms === 'number');
@@ -43,7 +43,7 @@ export function asInteractive(spec: RunSpec, tool: string, walltimeMs: number | 
       place: { ...place, confined: true, network: false },
       command: {
         ...command,
-        script: buildWrapperScript(own, finishFile(folder), limits.killGraceMs),
+        script: buildWrapperScript(own, interactiveStopFilePath(folder), limits.killGraceMs),
         configFiles: [...command.configFiles, { path: own, text: command.script }],
         environment: { ...command.environment, ...Object.fromEntries(paths) },
         failureRules: byExitCode.length > 0 ? byExitCode : [ANY_FAILURE],
@@ -59,9 +59,9 @@ export function asInteractive(spec: RunSpec, tool: string, walltimeMs: number | 
  */
 function buildWrapperScript(script: string, finish: string, graceMs: number): string {
   return `#!/bin/sh
-finish=${quoted(finish)}
+finish=${quoteForShell(finish)}
 [ ! -e "$finish" ] || exit 0
-/bin/sh ${quoted(script)} &
+/bin/sh ${quoteForShell(script)} &
 tool=$!
 while [ ! -e "$finish" ]; do
   kill -0 "$tool" 2>/dev/null || { wait "$tool"; exit; }

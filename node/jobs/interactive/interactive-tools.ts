@@ -9,24 +9,24 @@ import { writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
-import { reasonText } from '../../../protocol/runtime/errors.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { EntryPoint, Toolbox } from '../../toolbox/tool.js';
-import { isAbsent, readKeptRun } from '../handler/run-state.js';
-import type { ContainerPlace, RunSpec } from '../run-spec.js';
-import { type Address, targetOf } from './addresses.js';
-import type { Connector } from './connector.js';
+import { isMissingPathError, readSavedRun } from '../handler/run-state.js';
+import type { ContainerSpec, RunSpec } from '../run-spec.js';
+import { type EntryPointAddress, entryPointStartPath } from './addresses.js';
+import type { PortConnector } from './connector.js';
 import { interactiveErrors } from './errors.js';
-import { finishFile } from './interactive-run.js';
+import { interactiveStopFilePath } from './interactive-run.js';
 
-export const CONNECTIONS_MAX = 128;
+export const INTERACTIVE_CONNECTIONS_MAX = 128;
 const CONNECT_MS = 10_000;
 /** Interval between checks for finished runs. */
 const SWEEP_MS = 5000;
 
-export interface InteractiveDeps {
+export interface InteractiveToolsDeps {
   jobs: {
     local(job: string): { state: string } | undefined;
     running(): { account: string; job: string }[];
@@ -34,11 +34,11 @@ export interface InteractiveDeps {
     cancel(account: string, job: string, reason?: string): Promise<void>;
   };
   toolbox: Pick<Toolbox, 'tool'>;
-  connector(run: { spec: RunSpec; place: ContainerPlace }): Connector;
+  connector(run: { spec: RunSpec; place: ContainerSpec }): PortConnector;
   clock: Clock;
 }
 
-export interface Entry extends Address {
+export interface InteractiveEntryPoint extends EntryPointAddress {
   id: string;
   record: JobRecord;
   point: EntryPoint;
@@ -50,7 +50,7 @@ export interface Entry extends Address {
 interface RunningTool {
   folder: string;
   points: readonly EntryPoint[];
-  connector: Connector;
+  connector: PortConnector;
   /** Ports that have accepted a connection. */
   answered: Set<number>;
   sockets: Set<Socket>;
@@ -58,11 +58,11 @@ interface RunningTool {
   isFinishing: boolean;
 }
 
-export class InteractiveTools implements Part {
+export class InteractiveTools implements LifecycleService {
   private readonly running = new Map<string, RunningTool>();
   private stopSweep: Cancel | undefined;
 
-  constructor(private readonly deps: InteractiveDeps) {}
+  constructor(private readonly deps: InteractiveToolsDeps) {}
 
   async start(): Promise<void> {
     this.stopSweep ??= this.deps.clock.every(SWEEP_MS, () => {
@@ -78,18 +78,18 @@ export class InteractiveTools implements Part {
   }
 
   /** Lists the entry points of the user's jobs that have not finished or been stopped. */
-  open(view: Pick<AccountView, 'openJobs'>): Entry[] {
+  open(view: Pick<AccountView, 'openJobs'>): InteractiveEntryPoint[] {
     return view.openJobs().flatMap((record) => (this.hasEnded(record) ? [] : this.of(record)));
   }
 
-  of(record: JobRecord): Entry[] {
+  of(record: JobRecord): InteractiveEntryPoint[] {
     const { id: job, tool, toolVersion } = record;
     const declared = this.deps.toolbox.tool(tool, toolVersion);
     // Avoid reading the run specification of a tool that is not interactive.
     if (declared !== undefined && declared.entryPoints === undefined && !this.running.has(job)) return [];
     const run = this.runOf(job);
     return (run?.points ?? declared?.entryPoints ?? []).map((point, index) => {
-      const id = derivedId(job, `entry point ${index}`);
+      const id = deriveEntityId(job, `entry point ${index}`);
       return { id, job, index, record, point, isTemplate: run === undefined };
     });
   }
@@ -98,7 +98,7 @@ export class InteractiveTools implements Part {
    * Returns the entry point at an address.
    * @throws `interactive/unknown`, also for another user's job
    */
-  at(view: Pick<AccountView, 'get'>, { job, index }: Address): Entry {
+  at(view: Pick<AccountView, 'get'>, { job, index }: EntryPointAddress): InteractiveEntryPoint {
     const record = view.get('job', job);
     const entry = record && !this.hasEnded(record) ? this.of(record)[index] : undefined;
     if (entry === undefined) throw interactiveErrors('unknown');
@@ -113,21 +113,22 @@ export class InteractiveTools implements Part {
    * Checks that the tool accepts connections, and returns the path of its start page.
    * @throws The errors of `connect`
    */
-  async target(entry: Entry): Promise<string> {
+  async target(entry: InteractiveEntryPoint): Promise<string> {
     if (this.hasEnded(entry.record)) throw interactiveErrors('unknown');
     if (!this.runOf(entry.job)?.answered.has(entry.point.port)) (await this.connect(entry)).destroy();
-    return targetOf(entry, entry.point.url);
+    return entryPointStartPath(entry, entry.point.url);
   }
 
   /**
    * Opens a socket to the tool, which is closed when the run ends.
    * @throws `interactive/not-ready`, `interactive/busy`
    */
-  async connect({ job, point: { port }, isTemplate }: Entry): Promise<Socket> {
+  async connect({ job, point: { port }, isTemplate }: InteractiveEntryPoint): Promise<Socket> {
     // Treat an entry with unrendered templates as not ready, even if the run has started since.
     const run = isTemplate ? undefined : this.runOf(job);
     if (run === undefined) throw interactiveErrors('not-ready', { reason: 'its job is not running on this node' });
-    if (run.sockets.size + run.connecting >= CONNECTIONS_MAX) throw interactiveErrors('busy', { max: CONNECTIONS_MAX });
+    if (run.sockets.size + run.connecting >= INTERACTIVE_CONNECTIONS_MAX)
+      throw interactiveErrors('busy', { max: INTERACTIVE_CONNECTIONS_MAX });
     run.connecting += 1;
     try {
       const socket = await within(this.deps.clock, CONNECT_MS, undefined, (limit) =>
@@ -141,7 +142,7 @@ export class InteractiveTools implements Part {
       run.sockets.add(socket);
       return socket.once('close', () => run.sockets.delete(socket));
     } catch (cause) {
-      throw interactiveErrors('not-ready', { reason: reasonText(cause) }, { cause });
+      throw interactiveErrors('not-ready', { reason: getErrorMessage(cause) }, { cause });
     } finally {
       run.connecting -= 1;
     }
@@ -151,7 +152,7 @@ export class InteractiveTools implements Part {
    * Stops a running tool and saves its outputs, or cancels a job that has not started.
    * @throws `interactive/elsewhere`
    */
-  async finish(account: string, { job, record }: Entry): Promise<void> {
+  async finish(account: string, { job, record }: InteractiveEntryPoint): Promise<void> {
     const run = this.runOf(job);
     if (run === undefined) {
       // Do not cancel a tool that runs on another node, because that would delete the user's work.
@@ -159,9 +160,9 @@ export class InteractiveTools implements Part {
       if (isElsewhere) throw interactiveErrors('elsewhere');
       return this.deps.jobs.cancel(account, job, 'The interactive tool was stopped before it ran.');
     }
-    await writeFile(finishFile(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
+    await writeFile(interactiveStopFilePath(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
       // The run's folder is missing if the tool has already exited.
-      if (!isAbsent(error)) throw error;
+      if (!isMissingPathError(error)) throw error;
     });
     run.isFinishing = true;
   }
@@ -176,7 +177,7 @@ export class InteractiveTools implements Part {
     const known = this.running.get(job);
     if (known !== undefined && known.folder === folder) return known;
     if (known !== undefined) this.disconnect(job, known);
-    const spec = folder === undefined || this.stopSweep === undefined ? undefined : readKeptRun(folder)?.spec;
+    const spec = folder === undefined || this.stopSweep === undefined ? undefined : readSavedRun(folder)?.spec;
     if (spec?.work.kind !== 'command') return undefined;
     const { place, command } = spec.work;
     if (place?.kind !== 'container' || command.entryPoints === undefined) return undefined;

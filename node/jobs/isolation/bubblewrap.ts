@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import type { Bubblewrap, IsolationSupport } from '../run-spec.js';
-import { asking } from '../runners/local.js';
-import { hasOption } from '../runners/program-option.js';
-import { canSealUsers } from '../runners/sandbox-program.js';
-import { ENV_PROGRAM, RESET_OPTION } from '../runners/supervisor.js';
-import { mountPlan } from './mount-plan.js';
+import type { BubblewrapInfo, IsolationSupport } from '../run-spec.js';
+import { createCommandExecutor } from '../runners/local.js';
+import { programSupportsOption } from '../runners/program-option.js';
+import { canDisableUserNamespaces } from '../runners/sandbox-program.js';
+import { ENV_DEFAULT_SIGNAL_OPTION, ENV_PROGRAM } from '../runners/supervisor.js';
+import { buildMountArguments } from './mount-plan.js';
 
 /**
  * Signals that bubblewrap must ignore. It shares the tool's process group and forwards nothing, so its death would kill
@@ -21,7 +21,7 @@ const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
  * a supervisor has no terminal.
  */
 export function bubblewrapCommand(
-  bubblewrap: Bubblewrap,
+  bubblewrap: BubblewrapInfo,
   mounts: readonly string[],
   command: readonly string[],
 ): string[] {
@@ -34,8 +34,8 @@ export function bubblewrapCommand(
   ].flat();
 }
 
-export function withDefaultSignals({ ignoresSignals }: Bubblewrap, command: readonly string[]): readonly string[] {
-  return ignoresSignals ? [ENV_PROGRAM, `${RESET_OPTION}=${SIGNALS}`, ...command] : command;
+export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: readonly string[]): readonly string[] {
+  return ignoresSignals ? [ENV_PROGRAM, `${ENV_DEFAULT_SIGNAL_OPTION}=${SIGNALS}`, ...command] : command;
 }
 
 /** Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs. */
@@ -50,20 +50,20 @@ export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
       remedy: 'Install it (apt install bubblewrap), and restart the node.',
     };
   }
-  const ask = asking({ PATH: path });
-  const ignoresSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
+  const ask = createCommandExecutor({ PATH: path });
+  const ignoresSignals = programSupportsOption(ENV_PROGRAM, ENV_DEFAULT_SIGNAL_OPTION.slice(2));
   // Root must not use a user namespace, in which it could not access, and so not hide, other users' private folders.
-  const choices = process.geteuid?.() !== 0 && canSealUsers(path) ? [true, false] : [false];
+  const choices = process.geteuid?.() !== 0 && canDisableUserNamespaces(path) ? [true, false] : [false];
   let failure = '';
   for (const disablesUserNamespaces of choices) {
     const bubblewrap = { program, ignoresSignals, disablesUserNamespaces };
     const trial = withDefaultSignals(bubblewrap, ['/bin/sh', '-c', 'cd "$0"', packageRoot()]);
-    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, mountPlan([]), trial));
+    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, buildMountArguments([]), trial));
     if (exitCode === 0) return bubblewrap;
     failure = said;
   }
   return {
     cause: `bubblewrap does not work on this machine (${failure})`,
-    remedy: 'Allow user namespaces for the node (see docs/ISOLATION.md), and restart it.',
+    remedy: 'Allow user namespaces for the node (see docs/tools/isolation.md), and restart it.',
   };
 }

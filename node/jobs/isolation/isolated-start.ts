@@ -3,38 +3,42 @@
  * `outputs`, which fails between mounts. The node therefore trusts no name in that folder once the tool has started.
  */
 import { replaceFile } from '../outputs/work-files.js';
-import { type Isolation, type PathRule, RUN_MARKER, runPaths } from '../run-spec.js';
-import { quoted } from '../runners/enclosed.js';
-import type { Start, ToStart } from '../runners/start.js';
-import { exportsOf, words } from '../runners/supervisor.js';
+import { getRunFolderPaths, type IsolationSpec, type PathAccessRule, RUN_MARKER_VARIABLE } from '../run-spec.js';
+import { quoteForShell } from '../runners/enclosed.js';
+import type { LaunchCommand, ScriptLaunchRequest } from '../runners/start.js';
+import { buildShellExports, quoteShellArguments } from '../runners/supervisor.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
-import { javaCountersFolder } from './machine-paths.js';
-import { mountPlan, type ResolvedRule } from './mount-plan.js';
-import { pathResolver } from './path-resolver.js';
-import { copyOfInput, stagingOf } from './staged-inputs.js';
+import { ensureJavaPerfDataFolder } from './machine-paths.js';
+import { buildMountArguments, type ResolvedPathAccessRule } from './mount-plan.js';
+import { createPathResolver } from './path-resolver.js';
+import { getInputStagingFolders, inputCopyPath } from './staged-inputs.js';
 
 /** Maximum number of read-only mounts. bubblewrap accepts 9,000 arguments, and its start-up time is quadratic. */
 const MOUNTS_MAX = 2000;
 
-export function isolatedStart(folder: string, isolation: Isolation, start: ToStart): Start {
+export function buildIsolatedCommand(
+  folder: string,
+  isolation: IsolationSpec,
+  start: ScriptLaunchRequest,
+): LaunchCommand {
   const { bubblewrap } = isolation;
-  const paths = runPaths(folder);
+  const paths = getRunFolderPaths(folder);
   const isTool = start.purpose === 'tool';
   if (isTool) for (const log of [paths.stdout, paths.stderr]) replaceFile(log, '');
   // Set the tool's variables inside the sandbox, so that LD_PRELOAD and the like do not affect bubblewrap itself.
   replaceFile(
     paths.entry,
-    `cd ${quoted(start.cwd)} || exit 125
+    `cd ${quoteForShell(start.cwd)} || exit 125
 unset OLDPWD
-exec 3>&2 2>${quoted(isTool ? paths.shellLog : '/dev/null')}
+exec 3>&2 2>${quoteForShell(isTool ? paths.shellLog : '/dev/null')}
 (
-  command ${exportsOf(start)} 2>/dev/null
-  exec ${words(withDefaultSignals(bubblewrap, ['/bin/sh', start.script]))} 2>&3 3>&-
+  command ${buildShellExports(start)} 2>/dev/null
+  exec ${quoteShellArguments(withDefaultSignals(bubblewrap, ['/bin/sh', start.script]))} 2>&3 3>&-
 )
 exit $?
 `,
   );
-  const mounts = mountPlan(resolvedRules(folder, isTool ? isolation : { ...isolation, blobs: [] }));
+  const mounts = buildMountArguments(resolvedRules(folder, isTool ? isolation : { ...isolation, blobs: [] }));
   if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) {
     throw new Error(
       `it reads more than ${MOUNTS_MAX} linked files, which is the limit for an isolated job. ` +
@@ -43,20 +47,20 @@ exit $?
   }
   return {
     argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
-    environment: { [RUN_MARKER]: folder },
+    environment: { [RUN_MARKER_VARIABLE]: folder },
   };
 }
 
-function resolvedRules(folder: string, isolation: Isolation): ResolvedRule[] {
-  const { stdout, stderr } = runPaths(folder);
-  const staging = stagingOf(folder, isolation.blobs);
+function resolvedRules(folder: string, isolation: IsolationSpec): ResolvedPathAccessRule[] {
+  const { stdout, stderr } = getRunFolderPaths(folder);
+  const staging = getInputStagingFolders(folder, isolation.blobs);
   const inputs = staging
     ? [{ path: staging.blobFolder, source: staging.folder }]
     : isolation.blobs.map((path) =>
-        isolation.copied?.includes(path) ? { path, source: copyOfInput(folder, path) } : { path },
+        isolation.copied?.includes(path) ? { path, source: inputCopyPath(folder, path) } : { path },
       );
-  const counters = javaCountersFolder();
-  const rules: PathRule[] = [
+  const counters = ensureJavaPerfDataFolder();
+  const rules: PathAccessRule[] = [
     ...(counters ? [{ path: counters, access: 'hidden' as const }] : []),
     ...isolation.rules,
     ...inputs.map((input) => ({ ...input, access: 'read' as const })),
@@ -65,7 +69,7 @@ function resolvedRules(folder: string, isolation: Isolation): ResolvedRule[] {
     { path: stdout, access: 'read' },
     { path: stderr, access: 'read' },
   ];
-  const resolve = pathResolver();
+  const resolve = createPathResolver();
   return rules.flatMap(({ path, ...rule }) => {
     const resolved = resolve(path);
     return resolved ? [{ ...rule, ...resolved }] : [];

@@ -1,20 +1,25 @@
 /**
- * This folder isolates local jobs from the node's data and keys with bubblewrap (docs/ISOLATION.md). This file decides
+ * This folder isolates local jobs from the node's data and keys with bubblewrap (docs/tools/isolation.md). This file decides
  * whether a job is isolated, and which paths it may read and write.
  */
 import { dirname, isAbsolute, resolve } from 'node:path';
-import { backupTargets } from '../../../protocol/ops/backup/record.js';
+import { readBackupTargets } from '../../../protocol/ops/backup/record.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
-import type { Executor, Isolation, IsolationProblem, PathRule } from '../run-spec.js';
-import { acceleratorDevices, linkedParts, runningFoldersOf, siblingFolders } from './machine-paths.js';
-import { referenceFiles, type TableRows, withIndexFiles } from './reference-files.js';
+import type { IsolationProblem, IsolationSpec, JobExecutor, PathAccessRule } from '../run-spec.js';
+import {
+  acceleratorDevices,
+  findAdjacentDataFolders,
+  findDataFolderSymlinks,
+  findDataFoldersOfPeer,
+} from './machine-paths.js';
+import { findReferenceFiles, type TableRows, withIndexFiles } from './reference-files.js';
 import { inputsToCopy } from './staged-inputs.js';
 
-type PathsByAccess = Record<PathRule['access'], readonly string[]>;
+type PathsByAccess = Record<PathAccessRule['access'], readonly string[]>;
 
 export interface JobIsolationOptions {
   mode: 'auto' | 'required' | 'off';
@@ -31,14 +36,14 @@ export interface JobIsolationOptions {
 }
 
 export interface JobIsolationDeps {
-  executor: Pick<Executor, 'isolationSupport'>;
+  executor: Pick<JobExecutor, 'isolationSupport'>;
   /** The peer id of this network's coordinator. */
   coordinator(): string | undefined;
   clock: Clock;
   log: Pick<Logger, 'warn'>;
 }
 
-export interface JobNeeds {
+export interface JobAccessRequirements {
   tool: Pick<Tool, 'file' | 'dataManager'> & Partial<Pick<Tool, 'bundled'>>;
   command: PreparedCommand;
   blobs: string[];
@@ -49,7 +54,7 @@ export interface JobNeeds {
   environment: Readonly<Record<string, string>>;
 }
 
-export const ISOLATION_OFF: IsolationProblem = {
+export const ISOLATION_OFF_PROBLEM: IsolationProblem = {
   cause: 'the option jobs.isolation is "off"',
   remedy: 'Set it to "auto", and restart the node.',
 };
@@ -59,11 +64,11 @@ const SEARCH_INTERVAL_MS = 5000;
 const SEARCH_WAIT_MS = 5000;
 
 /** Formats the warning shown at startup, by `doctor` and on the node's page when jobs are not isolated. */
-export function notIsolatedText({ cause }: IsolationProblem): string {
+export function formatIsolationWarning({ cause }: IsolationProblem): string {
   return `Jobs are not isolated from the node's data and keys, because ${cause}.`;
 }
 
-export class JobIsolation implements Part {
+export class JobIsolation implements LifecycleService {
   /** Folders to hide. Entries are never removed, so a coordinator's folder stays hidden while it restarts. */
   private readonly foundFolders = new Set<string>();
   private devices: string[] = [];
@@ -81,7 +86,7 @@ export class JobIsolation implements Part {
 
   /** Why jobs are not isolated. Undefined if they are, or if the executor starts no local processes. */
   get problem(): IsolationProblem | undefined {
-    if (!this.isWanted) return ISOLATION_OFF;
+    if (!this.isWanted) return ISOLATION_OFF_PROBLEM;
     const support = this.deps.executor.isolationSupport?.();
     return support && 'cause' in support ? support : undefined;
   }
@@ -93,7 +98,7 @@ export class JobIsolation implements Part {
   /**
    * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
    */
-  async of(job: JobNeeds): Promise<Isolation | undefined> {
+  async of(job: JobAccessRequirements): Promise<IsolationSpec | undefined> {
     const { mode, dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
@@ -102,7 +107,7 @@ export class JobIsolation implements Part {
       throw new Error(`This node runs only isolated jobs, but ${bubblewrap.cause}. Tell its administrator.`);
     }
     await this.searchIfDue();
-    const references = referenceFiles(job.tables, job.command);
+    const references = findReferenceFiles(job.tables, job.command);
     const indexFiles = (await Promise.all(references.map(withIndexFiles))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
@@ -113,7 +118,7 @@ export class JobIsolation implements Part {
       rulesFor('hidden', fileSources),
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
-      rulesFor('hidden', defaults.hidden, [...this.foundFolders], backupTargets(dataFolder)),
+      rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargets(dataFolder)),
       rulesFor('read', added.read),
       rulesFor('write', added.write),
       rulesFor('hidden', added.hidden, [dataFolder]),
@@ -141,16 +146,16 @@ export class JobIsolation implements Part {
     };
     this.isSearching = true;
     try {
-      hide(await linkedParts(dataFolder));
+      hide(await findDataFolderSymlinks(dataFolder));
       this.devices = await acceleratorDevices();
-      if (coordinator !== undefined) hide(await runningFoldersOf(coordinator));
-      hide(await siblingFolders(dataFolder));
+      if (coordinator !== undefined) hide(await findDataFoldersOfPeer(coordinator));
+      hide(await findAdjacentDataFolders(dataFolder));
     } finally {
       this.isSearching = false;
     }
   }
 }
 
-function rulesFor(access: PathRule['access'], ...paths: (readonly string[])[]): PathRule[] {
+function rulesFor(access: PathAccessRule['access'], ...paths: (readonly string[])[]): PathAccessRule[] {
   return [...new Set(paths.flat())].map((path) => ({ path: resolve(path), access }));
 }

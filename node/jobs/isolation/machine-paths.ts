@@ -65,7 +65,7 @@ export function privateSystemPaths(environment: Environment): string[] {
  * Creates the folder in which Java locks a file named after its process id, so that it can be hidden. Isolated jobs have equal
  * process ids, and a Java that finds the file locked prints a warning to its standard output, which is often the job's result.
  */
-export function javaCountersFolder(): string | undefined {
+export function ensureJavaPerfDataFolder(): string | undefined {
   try {
     const { username, uid } = userInfo();
     const folder = `/tmp/hsperfdata_${username}`;
@@ -85,7 +85,7 @@ export async function acceleratorDevices(): Promise<string[]> {
 }
 
 /** Parts of the data folder that are symbolic links, for example to another disk. */
-export async function linkedParts(dataFolder: string): Promise<string[]> {
+export async function findDataFolderSymlinks(dataFolder: string): Promise<string[]> {
   const forJobs: string[] = Object.values(TOOL_FOLDERS);
   return (await readdir(dataFolder, { withFileTypes: true }))
     .filter((entry) => entry.isSymbolicLink() && !forJobs.includes(entry.name))
@@ -93,7 +93,7 @@ export async function linkedParts(dataFolder: string): Promise<string[]> {
 }
 
 /** Data folders and backups beside the data folder. A public folder such as /tmp is not searched: anybody can write there. */
-export async function siblingFolders(dataFolder: string): Promise<string[]> {
+export async function findAdjacentDataFolders(dataFolder: string): Promise<string[]> {
   const parent = dirname(dataFolder);
   if ((await stat(parent)).mode & STICKY_BIT) return [];
   const found: string[] = [];
@@ -106,7 +106,7 @@ export async function siblingFolders(dataFolder: string): Promise<string[]> {
 }
 
 /** The data folder of the process with this peer id, if it runs on this machine. The kernel lists its control socket. */
-export async function runningFoldersOf(peerId: string): Promise<string[]> {
+export async function findDataFoldersOfPeer(peerId: string): Promise<string[]> {
   const sockets = await readFile('/proc/net/unix', 'utf8').catch(() => '');
   const found: string[] = [];
   for (const socket of new Set(sockets.match(/\/.*$/gm))) {

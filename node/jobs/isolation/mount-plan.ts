@@ -4,7 +4,7 @@
  * The whole machine starts read-only. The rule for the deepest path wins, and among rules for one path the last.
  */
 import { dirname } from 'node:path';
-import type { PathRule } from '../run-spec.js';
+import type { PathAccessRule } from '../run-spec.js';
 
 export interface ResolvedPath {
   /** The path without symbolic links. */
@@ -14,18 +14,18 @@ export interface ResolvedPath {
   links: readonly { at: string; target: string }[];
 }
 
-export interface ResolvedRule extends ResolvedPath {
-  access: PathRule['access'];
+export interface ResolvedPathAccessRule extends ResolvedPath {
+  access: PathAccessRule['access'];
   /** A file or folder that is mounted in place of the real one. */
   source?: string;
 }
 
-type Rules = ReadonlyMap<string, ResolvedRule>;
+type Rules = ReadonlyMap<string, ResolvedPathAccessRule>;
 
 /** Rule that replaces /dev with bubblewrap's minimal devices, so that a job running as root cannot read raw disks. */
-const DEVICES: ResolvedRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
+const DEVICES: ResolvedPathAccessRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
 
-export function mountPlan(given: readonly ResolvedRule[]): string[] {
+export function buildMountArguments(given: readonly ResolvedPathAccessRule[]): string[] {
   const all = byPath(given);
   const accepted = given.filter((rule) => !isRedirected(rule, all));
   const rules = byPath(accepted);
@@ -56,7 +56,7 @@ export function mountPlan(given: readonly ResolvedRule[]): string[] {
   ].flat();
 }
 
-function mountOf(rule: ResolvedRule): string[] {
+function mountOf(rule: ResolvedPathAccessRule): string[] {
   const { real, access, isFolder, source = real } = rule;
   if (rule === DEVICES) return ['--dev', real];
   if (access === 'hidden') return isFolder ? ['--tmpfs', real] : ['--ro-bind', '/dev/null', real];
@@ -64,17 +64,17 @@ function mountOf(rule: ResolvedRule): string[] {
 }
 
 /** Whether the rule would reveal hidden files through a link that an earlier job could have made. */
-function isRedirected({ access, links }: ResolvedRule, rules: Rules): boolean {
+function isRedirected({ access, links }: ResolvedPathAccessRule, rules: Rules): boolean {
   const isSuspect = ({ at, target }: ResolvedPath['links'][number]) =>
     accessTo(at, rules) === 'write' && accessTo(dirname(target), rules) === 'hidden';
   return access !== 'hidden' && links.some(isSuspect);
 }
 
-function byPath(rules: readonly ResolvedRule[]): Rules {
+function byPath(rules: readonly ResolvedPathAccessRule[]): Rules {
   return new Map([DEVICES, ...rules].map((rule) => [rule.real, rule]));
 }
 
-function accessTo(path: string, rules: Rules): PathRule['access'] {
+function accessTo(path: string, rules: Rules): PathAccessRule['access'] {
   return rules.get(path)?.access ?? (path === '/' ? 'read' : accessTo(dirname(path), rules));
 }
 

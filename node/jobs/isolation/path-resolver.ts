@@ -9,7 +9,7 @@ import type { ResolvedPath } from './mount-plan.js';
 const UNREACHABLE = ['ENOTDIR', 'EACCES', 'ENAMETOOLONG', 'ESTALE', 'ENOTCONN', 'EHOSTDOWN', 'ENODEV'];
 
 /** Creates a caching resolver for absolute paths, which returns undefined for missing ones. Use one per job. */
-export function pathResolver(): (path: string) => ResolvedPath | undefined {
+export function createPathResolver(): (path: string) => ResolvedPath | undefined {
   const known = new Map<string, ResolvedPath | undefined>([['/', { real: '/', isFolder: true, links: [] }]]);
 
   function resolve(path: string): ResolvedPath | undefined {

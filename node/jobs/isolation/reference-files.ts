@@ -12,7 +12,7 @@ const PATH_WORD = /\/[^\s'",;:]+/g;
 export type TableRows = DataTable['rows'];
 
 /** Returns the paths in `tables` that the command, its files or its variables mention. */
-export function referenceFiles(tables: readonly TableRows[], command: PreparedCommand): string[] {
+export function findReferenceFiles(tables: readonly TableRows[], command: PreparedCommand): string[] {
   const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
   if (paths.length === 0) return [];
   const texts = [command.script, ...command.configFiles.map(({ text }) => text), ...Object.values(command.environment)];

@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { STAGED_INPUTS, stagedInputsName, stateFile } from '../handler/run-state.js';
+import { runStateFile, STAGED_INPUTS_LINK, stagedInputsName } from '../handler/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
@@ -29,14 +29,17 @@ export async function inputsToCopy(blobs: readonly string[]): Promise<string[]> 
   return copied;
 }
 
-export function copyOfInput(run: string, blob: string): string {
-  return stateFile(run, `input-${basename(blob)}`);
+export function inputCopyPath(run: string, blob: string): string {
+  return runStateFile(run, `input-${basename(blob)}`);
 }
 
 /**
  * Returns the staging folder for `blobs` (paths like BLOB_FOLDER/xx/ID), or undefined if they are mounted individually.
  */
-export function stagingOf(run: string, blobs: readonly string[]): { blobFolder: string; folder: string } | undefined {
+export function getInputStagingFolders(
+  run: string,
+  blobs: readonly string[],
+): { blobFolder: string; folder: string } | undefined {
   const [first] = blobs;
   if (first === undefined || blobs.length <= MOUNTED_MAX) return undefined;
   const blobFolder = dirname(dirname(first));
@@ -50,14 +53,14 @@ export async function stageInputs(
   copied: readonly string[] = [],
 ): Promise<void> {
   for (const blob of copied) {
-    await copyFile(blob, copyOfInput(run, blob), constants.COPYFILE_FICLONE);
-    await chmod(copyOfInput(run, blob), 0o644);
+    await copyFile(blob, inputCopyPath(run, blob), constants.COPYFILE_FICLONE);
+    await chmod(inputCopyPath(run, blob), 0o644);
   }
-  const staging = stagingOf(run, blobs);
+  const staging = getInputStagingFolders(run, blobs);
   if (staging === undefined) return;
   const staged = (path: string) => join(staging.folder, relative(staging.blobFolder, path));
   // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.
-  await symlink(staging.folder, stateFile(run, STAGED_INPUTS));
+  await symlink(staging.folder, runStateFile(run, STAGED_INPUTS_LINK));
   await rm(staging.folder, { recursive: true, force: true });
   for (const folder of new Set(blobs.map(dirname))) await mkdir(staged(folder), { recursive: true, mode: 0o700 });
   for (let first = 0; first < blobs.length; first += LINK_CONCURRENCY) {

@@ -4,34 +4,34 @@
  */
 
 import type { PeerStatus } from '../../../protocol/calls/register.js';
-import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 
 /** Fixed cost of offloading a job (requests, fsyncs, returning the outcome). Jobs that start sooner stay local. */
-export const HAND_OVER_MS = 2000;
+export const OFFLOAD_OVERHEAD_MS = 2000;
 /**
  * Bandwidth assumed until it has been measured: a conservative 80 Mbit/s, so that jobs with large inputs stay local.
  */
 export const ASSUMED_BYTES_PER_SECOND = 10e6;
 
-export type Peer = Pick<PeerStatus, 'peerId' | 'state' | 'routable' | 'awayUntil' | 'slots' | 'running'> & {
+export type LenderCandidate = Pick<PeerStatus, 'peerId' | 'state' | 'routable' | 'awayUntil' | 'slots' | 'running'> & {
   name: string;
 };
 
-export interface Wait {
+export interface LocalWaitEstimate {
   ms: number;
   /** Whether the wait is only a guess, because no run has finished on this node yet. */
   isAssumed: boolean;
 }
 
-export interface ChoiceFacts {
-  wait: Wait;
+export interface OffloadDecisionInput {
+  wait: LocalWaitEstimate;
   inputBytes: number;
   /** Measured bandwidth to other nodes, or undefined if nothing has been sent yet. */
   bytesPerSecond: number | undefined;
   peers: readonly ({ peer: string; name: string } & ({ whyNot: string } | { lackingBytes: number }))[];
 }
 
-export interface Choice {
+export interface OffloadDecision {
   /** The chosen lender, or undefined if the job stays on this node. */
   to: { peer: string; name: string } | undefined;
   reasons: string[];
@@ -41,17 +41,21 @@ export interface Choice {
  * Estimates a job's wait in the local queue. Until a run has finished, assumes that each takes as long again as the
  * oldest has run so far. A first burst of long jobs is then offloaded within seconds, and a burst of short jobs is not.
  */
-export function waitHere(
+export function estimateLocalWait(
   expectedMs: number | undefined,
   queue: { costAhead: number; slots: number; oldestRunMs: number },
-): Wait {
+): LocalWaitEstimate {
   if (expectedMs !== undefined) return { ms: expectedMs, isAssumed: false };
   const rounds = 1 + Math.floor(queue.costAhead / Math.max(1, queue.slots));
   return { ms: Math.max(0, queue.oldestRunMs) * rounds, isAssumed: true };
 }
 
 /** Returns why a peer is not a candidate lender, if so. `hasHad` means that it was offered the job before. */
-export function whyNotPeer(peer: Peer, maySendTo: readonly string[] | null, hasHad: boolean): string | undefined {
+export function checkLenderEligibility(
+  peer: LenderCandidate,
+  maySendTo: readonly string[] | null,
+  hasHad: boolean,
+): string | undefined {
   if (maySendTo !== null && !maySendTo.includes(peer.name)) return 'it is not listed in replication.maySendTo';
   if (peer.state === 'draining') return 'it is leaving the network';
   if (peer.awayUntil !== undefined) return 'it is temporarily away';
@@ -60,12 +64,17 @@ export function whyNotPeer(peer: Peer, maySendTo: readonly string[] | null, hasH
   return peer.running < peer.slots ? undefined : 'it has no free slot';
 }
 
-export function choose({ wait, inputBytes, bytesPerSecond, peers }: ChoiceFacts): Choice {
+export function chooseFastestLender({
+  wait,
+  inputBytes,
+  bytesPerSecond,
+  peers,
+}: OffloadDecisionInput): OffloadDecision {
   const isMeasured = bytesPerSecond !== undefined && bytesPerSecond > 0;
   const rate = isMeasured ? bytesPerSecond : ASSUMED_BYTES_PER_SECOND;
-  const link = `${inBytes(rate)}/s (${isMeasured ? 'measured' : 'assumed'})`;
+  const link = `${formatBytes(rate)}/s (${isMeasured ? 'measured' : 'assumed'})`;
   const guess = wait.isAssumed ? ' (a guess based on the jobs now running)' : '';
-  const reasons = [`On this node the job would wait ${inTime(wait.ms)}${guess}.`];
+  const reasons = [`On this node the job would wait ${formatDuration(wait.ms)}${guess}.`];
   let best: { peer: string; name: string; ms: number } | undefined;
   for (const one of peers) {
     if ('whyNot' in one) {
@@ -74,9 +83,11 @@ export function choose({ wait, inputBytes, bytesPerSecond, peers }: ChoiceFacts)
     }
     const lacking = Math.min(one.lackingBytes, inputBytes);
     // Assume that the outputs will be as large as the inputs.
-    const ms = HAND_OVER_MS + ((lacking + inputBytes) / rate) * 1000;
-    const bytes = `${inBytes(lacking)} to send and about ${inBytes(inputBytes)} to receive`;
-    reasons.push(`${one.name} has a free slot, and the transfer would take ${inTime(ms)}: ${bytes} at ${link}.`);
+    const ms = OFFLOAD_OVERHEAD_MS + ((lacking + inputBytes) / rate) * 1000;
+    const bytes = `${formatBytes(lacking)} to send and about ${formatBytes(inputBytes)} to receive`;
+    reasons.push(
+      `${one.name} has a free slot, and the transfer would take ${formatDuration(ms)}: ${bytes} at ${link}.`,
+    );
     if (ms < (best?.ms ?? wait.ms)) best = { peer: one.peer, name: one.name, ms };
   }
   reasons.push(
@@ -91,7 +102,7 @@ export function choose({ wait, inputBytes, bytesPerSecond, peers }: ChoiceFacts)
  * Chooses a lender for a job that this node cannot run: the peer tried least often, then the one missing the least
  * input data.
  */
-export function chooseAny(peers: ChoiceFacts['peers'], had: readonly string[]): Choice {
+export function chooseCapableLender(peers: OffloadDecisionInput['peers'], had: readonly string[]): OffloadDecision {
   const times = ({ peer }: { peer: string }) => had.filter((one) => one === peer).length;
   const [best] = peers
     .filter((one) => 'lackingBytes' in one)

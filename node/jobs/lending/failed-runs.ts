@@ -6,35 +6,35 @@
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { lentAttempt } from './fence.js';
+import { getLatestLentAttempt } from './fence.js';
 
-export const REST_MS = 3_600_000;
+export const LENDER_COOLDOWN_MS = 3_600_000;
 /** The shell's exit codes for a program that is missing or cannot be started. */
 const NOT_STARTED = new Set<number | null>([126, 127]);
 /** Number of lenders on which a program must fail to start before it is assumed to be broken everywhere. */
 const LENDERS_TRIED_MAX = 3;
 
 /** Whether the home node should ignore a lender's failed outcome and run the job again. */
-export function isRunAgain(job: JobRecord, outcome: JobOutcome, canRunAtHome: () => boolean): boolean {
-  const lent = lentAttempt(job);
+export function shouldRetryLentFailure(job: JobRecord, outcome: JobOutcome, canRunAtHome: () => boolean): boolean {
+  const lent = getLatestLentAttempt(job);
   const isLentRun = lent?.attempt === outcome.attempt && lent.executor === outcome.executor;
   if (!isLentRun || outcome.state !== 'error' || job.cancelled || job.outcome) return false;
-  return canRunAtHome() || (NOT_STARTED.has(outcome.exitCode) && lendersOf(job).length < LENDERS_TRIED_MAX);
+  return canRunAtHome() || (NOT_STARTED.has(outcome.exitCode) && listPastLenders(job).length < LENDERS_TRIED_MAX);
 }
 
 /** Returns the PeerId of the lender for each of the job's attempts that ran in a lent slot. */
-export function lendersOf({ attempts }: Pick<JobRecord, 'attempts'>): string[] {
+export function listPastLenders({ attempts }: Pick<JobRecord, 'attempts'>): string[] {
   return Object.values(attempts).flatMap(({ executor, lender }) => (lender === undefined ? [] : executor));
 }
 
-export class RestedLenders {
+export class LenderCooldowns {
   /** Cooldowns by job and lender. They start at the failure, as the retry may take hours. `until` is monotonic. */
   private readonly cooldowns = new Map<string, { job: string; peer: string; tool: string; until: number }>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
   failed({ id: job, tool }: Pick<JobRecord, 'id' | 'tool'>, peer: string): void {
-    this.cooldowns.set(`${job} ${peer}`, { job, peer, tool, until: this.deps.clock.monotonic() + REST_MS });
+    this.cooldowns.set(`${job} ${peer}`, { job, peer, tool, until: this.deps.clock.monotonic() + LENDER_COOLDOWN_MS });
   }
 
   /**
@@ -43,7 +43,7 @@ export class RestedLenders {
    */
   ended(job: string, isSuccess: boolean): void {
     for (const [key, cooldown] of this.cooldowns) {
-      if (cooldown.job === job && isSuccess) cooldown.until = this.deps.clock.monotonic() + REST_MS;
+      if (cooldown.job === job && isSuccess) cooldown.until = this.deps.clock.monotonic() + LENDER_COOLDOWN_MS;
       else if (cooldown.job === job || cooldown.until <= this.deps.clock.monotonic()) this.cooldowns.delete(key);
     }
   }

@@ -10,7 +10,7 @@ import type { JobRecord } from '../../../protocol/account/records.js';
 type Attempts = Pick<JobRecord, 'attempts' | 'outcome' | 'cancelled'>;
 
 /** Returns the job's latest attempt if it ran in a lent slot. */
-export function lentAttempt(
+export function getLatestLentAttempt(
   job: Attempts | undefined,
 ): { attempt: number; executor: string; lender: string } | undefined {
   const attempt = lastNumber(job);
@@ -21,12 +21,12 @@ export function lentAttempt(
 /**
  * Whether the job has finished, been cancelled or started a later attempt. Stays true, so any log replica can be used.
  */
-export function isOver(job: Attempts | undefined, attempt: number): boolean {
+export function isAttemptObsolete(job: Attempts | undefined, attempt: number): boolean {
   return job !== undefined && (job.outcome !== undefined || job.cancelled || lastNumber(job) > attempt);
 }
 
 /** Whether a lender's outcome is stale and must not be written. */
-export function isFenced(job: Attempts | undefined, outcome: { attempt: number; executor: string }): boolean {
+export function isOutcomeFenced(job: Attempts | undefined, outcome: { attempt: number; executor: string }): boolean {
   const started = job?.attempts[outcome.attempt];
   if (job === undefined || started?.lender === undefined || started.executor !== outcome.executor) return false;
   // Cancellation alone does not fence the outcome, because a cancelled job still needs one.

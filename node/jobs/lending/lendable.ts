@@ -10,44 +10,49 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type CollectionRecord,
-  contentOf,
-  hidOf,
-  isVisitor,
+  getDatasetContent,
+  getHistoryItemNumber,
+  isAnonymousAccount,
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { LOAN_BYTES_MAX, LOAN_ITEMS_MAX, type LoanRecords, loanRecords } from '../../../protocol/calls/lending.js';
+import {
+  LENT_JOB_ITEMS_MAX,
+  LENT_JOB_RECORD_BYTES_MAX,
+  type LentJobRecords,
+  lentJobRecordsSchema,
+} from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { collectionsIn, findPlace, placesIn } from '../../data/collections/places.js';
-import { ownLengths } from '../../data/datasets/genome-builds.js';
-import { isUpload } from '../../data/datasets/job-state.js';
-import { jsonBytes } from '../../data/datasets/outcome-size.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
-import { onlyLines, readsTables } from '../../toolbox/data-tables/used-lines.js';
-import { genomeBuildOf } from '../../toolbox/dataset-facts.js';
-import { loaded } from '../../toolbox/loaded.js';
+import { findCollectionSlot, iterateNestedCollections, listCollectionSlots } from '../../data/collections/traversal.js';
+import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
+import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import { restrictTablesToRows, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
+import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
+import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
-import { operationOf } from '../collection-ops/operations.js';
-import type { Destination } from '../destination.js';
+import { findCollectionOperation } from '../collection-ops/operations.js';
+import type { JobDestination } from '../destination.js';
 import { prepareRun } from '../dispatch/prepared-run.js';
-import { inputDatasets } from '../dispatch/readiness.js';
-import type { Programs } from '../dispatch/run-place.js';
+import { listJobInputDatasets } from '../dispatch/readiness.js';
+import type { ProgramResolver } from '../dispatch/run-sandbox.js';
 import type { RunSpec } from '../run-spec.js';
-import { conversionsFor, isFetch } from '../submit/conversions.js';
-import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
-import { filesOfRecords, viewOfRecords } from './loan.js';
+import { getRequiredConversions, isDeferredDownload } from '../submit/conversions.js';
+import { createToolContext, type ToolContextDeps } from '../submit/tool-context.js';
+import { createViewFromLoanRecords, listLoanInputFiles } from './loan.js';
 
-export interface LendableDeps {
+export interface OffloadCheckDeps {
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
   tables: ToolContextDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
-  programs?: Programs;
-  capabilities?: Capabilities | undefined;
+  programs?: ProgramResolver;
+  capabilities?: ToolCapabilities | undefined;
 }
 
-const NO_TABLES: LendableDeps['tables'] = { table: () => undefined };
+const NO_TABLES: OffloadCheckDeps['tables'] = { table: () => undefined };
 const TOO_MANY = 'the job has too many inputs or parameters to send';
 const READS_NODE = "the job uses this node's data tables or a custom genome build";
 
@@ -55,13 +60,13 @@ const READS_NODE = "the job uses this node's data tables or a custom genome buil
  * Returns why jobs of a tool cannot be offloaded, or undefined if they can. Both nodes check their own copy of the
  * tool.
  */
-export function whyNotTool(
-  { toolbox }: Pick<LendableDeps, 'toolbox'>,
+export function checkToolOffloadable(
+  { toolbox }: Pick<OffloadCheckDeps, 'toolbox'>,
   id: string,
   version: string,
 ): string | undefined {
-  if (isUpload({ tool: id })) return 'uploads run on the node that received the files';
-  if (operationOf(id) !== undefined) return 'collection operations do not need a slot';
+  if (isUploadJob({ tool: id })) return 'uploads run on the node that received the files';
+  if (findCollectionOperation(id) !== undefined) return 'collection operations do not need a slot';
   const tool = toolbox.tool(id, version);
   if (tool === undefined || tool.version !== version) return `${id} ${version} is not installed`;
   if (tool.confine !== undefined) return "user-defined tools run only on their owner's home node";
@@ -72,14 +77,15 @@ export function whyNotTool(
     : undefined;
 }
 
-export const OTHER_TOOL = 'it has a different release or a different copy of the tool, which could change the result';
+export const TOOL_MISMATCH_REASON =
+  'it has a different release or a different copy of the tool, which could change the result';
 
 /**
  * Returns the digest of this node's copy of the job's tool, or undefined if it is missing or differs from the submitted
  * one.
  */
-export function digestHere(
-  { toolbox, capabilities }: Pick<LendableDeps, 'toolbox' | 'capabilities'>,
+export function getLocalToolDigest(
+  { toolbox, capabilities }: Pick<OffloadCheckDeps, 'toolbox' | 'capabilities'>,
   job: Pick<JobRecord, 'tool' | 'toolVersion' | 'toolCode'>,
 ): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
@@ -87,7 +93,7 @@ export function digestHere(
 }
 
 /** Returns why the job's destination prevents offloading, or undefined if it does not. */
-export function whyNotDestination(destination: Destination | undefined): string | undefined {
+export function checkDestinationOffloadable(destination: JobDestination | undefined): string | undefined {
   if (destination?.runner !== 'local') return 'the job is not routed to the local runner';
   const isSetUp = destination.setUp !== undefined || Object.keys(destination.env).length > 0;
   return isSetUp || destination.gpus > 0
@@ -98,11 +104,15 @@ export function whyNotDestination(destination: Destination | undefined): string 
 /**
  * Validates the job's parameters against the local tool, using only the job's recorded table rows. Returns any problem.
  */
-export function whyNotParameters(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
+export function checkOffloadedParameters(
+  deps: OffloadCheckDeps,
+  view: AccountView,
+  job: JobRecord,
+): string | undefined {
   const tool = deps.toolbox.tool(job.tool, job.toolVersion);
-  const context = toolContext(view, job.history, {
+  const context = createToolContext(view, job.history, {
     blobs: deps.blobs,
-    tables: onlyLines(deps.tables, job.references ?? [], 'emptied'),
+    tables: restrictTablesToRows(deps.tables, job.references ?? [], 'emptied'),
   });
   const expansion = tool && deps.toolbox.expand?.(tool, job.params, context);
   if (expansion === undefined) return undefined;
@@ -131,17 +141,17 @@ function containsState(rendered: JsonValue | undefined, checked: JsonValue): boo
 /**
  * Builds the records to send with an offloaded job, or returns why it must stay. `run` has the job's local resources.
  */
-export async function pack(
-  deps: LendableDeps,
+export async function buildLoanRecords(
+  deps: OffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
   run: Pick<RunSpec, 'cores' | 'memoryMb' | 'limits'>,
-): Promise<{ records: LoanRecords } | { why: string }> {
-  const why = whyNotTool(deps, job.tool, job.toolVersion);
+): Promise<{ records: LentJobRecords } | { why: string }> {
+  const why = checkToolOffloadable(deps, job.tool, job.toolVersion);
   const packed = why === undefined ? packRecords(deps, view, job) : { why };
   if ('why' in packed) return packed;
   const { records } = packed;
-  const render = async (seen: AccountView, tables: LendableDeps['tables']) => {
+  const render = async (seen: AccountView, tables: OffloadCheckDeps['tables']) => {
     const links = { path: () => Promise.reject(new Error('an input is a linked file')) };
     const request = {
       job,
@@ -153,10 +163,10 @@ export async function pack(
     return JSON.stringify((await prepareRun({ ...deps, tables, links }, request)).spec.work);
   };
   try {
-    const recordsView = viewOfRecords(view.account, records);
+    const recordsView = createViewFromLoanRecords(view.account, records);
     const localCommand = await render(view, deps.tables);
     if (localCommand !== (await render(recordsView, NO_TABLES).catch(() => undefined))) return { why: READS_NODE };
-    const problem = whyNotParameters(deps, recordsView, job);
+    const problem = checkOffloadedParameters(deps, recordsView, job);
     return problem === undefined ? { records } : { why: problem };
   } catch (error) {
     return { why: `the job's command could not be built: ${describeError(error)}` };
@@ -164,58 +174,59 @@ export async function pack(
 }
 
 /** Builds the records to send with a job that this node cannot run, and so cannot verify by rendering. */
-export function packUnchecked(
-  deps: LendableDeps,
+export function buildUnverifiedLoanRecords(
+  deps: OffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
-): { records: LoanRecords } | { why: string } {
-  const why = deps.toolbox.tool(job.tool, job.toolVersion) && whyNotTool(deps, job.tool, job.toolVersion);
+): { records: LentJobRecords } | { why: string } {
+  const why = deps.toolbox.tool(job.tool, job.toolVersion) && checkToolOffloadable(deps, job.tool, job.toolVersion);
   if (why !== undefined) return { why };
-  const lengthsOf = ownLengths(view);
-  const hasOwnBuild = inputDatasets(view, job).some(
-    ({ dataset }) => dataset && lengthsOf(genomeBuildOf({ record: dataset, content: contentOf(view, dataset) })),
+  const lengthsOf = createCustomBuildLookup(view);
+  const hasOwnBuild = listJobInputDatasets(view, job).some(
+    ({ dataset }) =>
+      dataset && lengthsOf(getEffectiveGenomeBuild({ record: dataset, content: getDatasetContent(view, dataset) })),
   );
   return hasOwnBuild ? { why: 'an input uses a custom genome build' } : packRecords(deps, view, job);
 }
 
 /** Returns why a lender cannot trust unverified records to reproduce the submitted job's command, if so. */
-export function whyNotUnchecked({ toolbox }: LendableDeps, job: LoanRecords['job']): string | undefined {
+export function checkUnverifiedLoan({ toolbox }: OffloadCheckDeps, job: LentJobRecords['job']): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
   if (tool === undefined) return undefined;
-  if (job.references === undefined && readsTables(tool)) return 'the job does not identify its reference data';
-  return /\.(?:creating_job|history)\b/.test(loaded(tool).templateText ?? '')
+  if (job.references === undefined && usesDataTables(tool)) return 'the job does not identify its reference data';
+  return /\.(?:creating_job|history)\b/.test(asLoadedTool(tool).templateText ?? '')
     ? 'the tool reads the history or the creating job of its inputs'
     : undefined;
 }
 
 function packRecords(
-  deps: LendableDeps,
+  deps: OffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
-): { records: LoanRecords } | { why: string } {
+): { records: LentJobRecords } | { why: string } {
   const why = checkInputs(deps, view, job);
   if (why !== undefined) return { why };
   // Parsing strips all fields that the lender must not see.
-  const records = loanRecords.safeParse(recordsOf(deps, view, job)).data;
-  if (records === undefined || jsonBytes(records) > LOAN_BYTES_MAX) return { why: TOO_MANY };
-  if (filesOfRecords(records).length > LOAN_ITEMS_MAX) return { why: TOO_MANY };
+  const records = lentJobRecordsSchema.safeParse(recordsOf(deps, view, job)).data;
+  if (records === undefined || getJsonByteLength(records) > LENT_JOB_RECORD_BYTES_MAX) return { why: TOO_MANY };
+  if (listLoanInputFiles(records).length > LENT_JOB_ITEMS_MAX) return { why: TOO_MANY };
   return { records };
 }
 
-function checkInputs(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
+function checkInputs(deps: OffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
   if (job.validates) return "the job's outputs must be validated, which an older node would not do";
-  const inputs = inputDatasets(view, job);
-  if (inputs.length > LOAN_ITEMS_MAX) return TOO_MANY;
-  if (inputs.some(({ dataset }) => dataset && contentOf(view, dataset)?.linked)) {
+  const inputs = listJobInputDatasets(view, job);
+  if (inputs.length > LENT_JOB_ITEMS_MAX) return TOO_MANY;
+  if (inputs.some(({ dataset }) => dataset && getDatasetContent(view, dataset)?.linked)) {
     return 'an input is a link to a file on this node';
   }
-  return conversionsFor(deps, view, job).some(isFetch) ? 'an input is deferred' : undefined;
+  return getRequiredConversions(deps, view, job).some(isDeferredDownload) ? 'an input is deferred' : undefined;
 }
 
-function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unknown {
-  const inputs = inputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
+function recordsOf(deps: OffloadCheckDeps, view: AccountView, job: JobRecord): unknown {
+  const inputs = listJobInputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
   // Include the intermediate dataset of a two-step conversion, because the second step is identified by it.
-  const converted = conversionsFor(deps, view, job).flatMap((one) =>
+  const converted = getRequiredConversions(deps, view, job).flatMap((one) =>
     one.is === 'made' ? [one.dataset, ...(one.reads.record.id === one.source.record.id ? [] : [one.reads.record])] : [],
   );
   const outputs = Object.values(job.outputs).flatMap((id) => view.get('dataset', id) ?? []);
@@ -223,19 +234,23 @@ function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unkno
     .flat()
     .flatMap(({ kind, id }) => (kind === 'collection' ? (view.get('collection', id) ?? []) : []));
   const collections = new Set([
-    ...given.flatMap((record) => [...collectionsIn(view, record)]),
+    ...given.flatMap((record) => [...iterateNestedCollections(view, record)]),
     ...elementIdsIn(job.params).flatMap((place) => parentCollection(view, place) ?? []),
   ]);
   const owner = view.get('account', view.account);
   return {
     job,
-    ...(owner === undefined || isVisitor(owner) ? {} : { user: owner }),
+    ...(owner === undefined || isAnonymousAccount(owner) ? {} : { user: owner }),
     datasets: [
-      ...inputs.map((record) => ({ ...record, hid: hidOf(record), content: contentOf(view, record) })),
-      ...converted.map((record) => ({ ...record, content: contentOf(view, record), conversion: record.job })),
-      ...outputs.map((record) => ({ ...record, hid: hidOf(record), content: undefined })),
+      ...inputs.map((record) => ({
+        ...record,
+        hid: getHistoryItemNumber(record),
+        content: getDatasetContent(view, record),
+      })),
+      ...converted.map((record) => ({ ...record, content: getDatasetContent(view, record), conversion: record.job })),
+      ...outputs.map((record) => ({ ...record, hid: getHistoryItemNumber(record), content: undefined })),
     ],
-    collections: [...collections].map((record) => ({ ...record, hid: hidOf(record) })),
+    collections: [...collections].map((record) => ({ ...record, hid: getHistoryItemNumber(record) })),
   };
 }
 
@@ -247,6 +262,11 @@ function elementIdsIn(value: JsonValue | undefined): string[] {
 }
 
 function parentCollection(view: AccountView, place: string): CollectionRecord | undefined {
-  const outer = findPlace(view, place)?.outer;
-  return outer && [...collectionsIn(view, outer)].find((one) => placesIn(view, one).some(({ id }) => id === place));
+  const outer = findCollectionSlot(view, place)?.outer;
+  return (
+    outer &&
+    [...iterateNestedCollections(view, outer)].find((one) =>
+      listCollectionSlots(view, one).some(({ id }) => id === place),
+    )
+  );
 }

@@ -6,24 +6,36 @@
  * as usual. An unresponsive home node does not stop the job: it may be restarting, or the account may be moving.
  */
 
-import { describeNeed } from '../../../protocol/account/needs.js';
+import { describeRunRequirement } from '../../../protocol/account/needs.js';
 import { isBlobId } from '../../../protocol/blobs/manifest.js';
-import type { LentAttempt, Offer, Refusal, SlotAnswer, SlotQuestion } from '../../../protocol/calls/lending.js';
+import type {
+  LendingJobOffer,
+  LendingRejection,
+  LendingSlotRequest,
+  LendingSlotResponse,
+  LentAttempt,
+} from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import { clip } from '../../data/datasets/outcome-size.js';
-import { readiness } from '../dispatch/readiness.js';
-import type { JobNote } from '../queue/queue.js';
-import { conversionsFor } from '../submit/conversions.js';
-import { newTracked, type TrackedJob } from '../tracked.js';
-import { isOver } from './fence.js';
-import { giveBack, type JobSide } from './job-side.js';
-import { digestHere, OTHER_TOOL, whyNotParameters, whyNotTool, whyNotUnchecked } from './lendable.js';
-import { bytesOf, filesOfRecords, type Loan, viewOfRecords } from './loan.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { clipText } from '../../data/datasets/outcome-size.js';
+import { checkInputReadiness } from '../dispatch/readiness.js';
+import type { JobQueueRecord } from '../queue/queue.js';
+import { getRequiredConversions } from '../submit/conversions.js';
+import { createTrackedJob, type TrackedJob } from '../tracked.js';
+import { isAttemptObsolete } from './fence.js';
+import { type JobComponents, returnJobToBorrower } from './job-side.js';
+import {
+  checkOffloadedParameters,
+  checkToolOffloadable,
+  checkUnverifiedLoan,
+  getLocalToolDigest,
+  TOOL_MISMATCH_REASON,
+} from './lendable.js';
+import { createViewFromLoanRecords, listLoanInputFiles, type SlotLoan, sumFileSizes } from './loan.js';
 
 export interface LenderDeps {
-  side: JobSide;
+  side: JobComponents;
   /** Asks the account's home node whether the attempt is obsolete. Rejects if that node does not respond. */
   renew(attempt: LentAttempt, signal: AbortSignal): Promise<boolean>;
   /** Returns the name of a member's institution. */
@@ -41,15 +53,15 @@ export interface LenderOptions {
   mayHoldFrom: readonly string[] | null;
 }
 
-export const RENEW_MS = 30_000;
+export const LOAN_RENEW_INTERVAL_MS = 30_000;
 /** Base time allowed for fetching an accepted job's inputs. Their transfer time over a very slow link is added. */
-export const FETCH_MS_MIN = 300_000;
+export const LOAN_FETCH_TIMEOUT_MS_MIN = 300_000;
 const FETCH_BYTES_PER_MS = 250;
 const REASON_CHARS_MAX = 400;
 
-export class Lender implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class Lender implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   /** Accepted jobs whose queue records are being written. */
   private readonly accepting = new Set<TrackedJob>();
 
@@ -57,8 +69,8 @@ export class Lender implements Part {
     private readonly deps: LenderDeps,
     private readonly options: LenderOptions,
   ) {
-    this.background = new Background({ log: deps.side.logger });
-    this.wakeup = new Wakeup(deps.side.clock);
+    this.background = new BackgroundTasks({ log: deps.side.logger });
+    this.wakeup = new WakeupSignal(deps.side.clock);
   }
 
   async start(): Promise<void> {
@@ -66,7 +78,7 @@ export class Lender implements Part {
       const { loans } = this.deps.side.keeper;
       while (!signal.aborted) {
         await Promise.all([...loans].map((item) => this.renew(item, signal)));
-        await this.wakeup.wait(signal, loans.size === 0 ? undefined : RENEW_MS);
+        await this.wakeup.wait(signal, loans.size === 0 ? undefined : LOAN_RENEW_INTERVAL_MS);
       }
     });
   }
@@ -75,17 +87,17 @@ export class Lender implements Part {
     return this.background.stop();
   }
 
-  slot(peer: string, query: SlotQuestion): SlotAnswer {
+  slot(peer: string, query: LendingSlotRequest): LendingSlotResponse {
     const refusal = this.checkJobKind(peer, query) ?? this.checkCapacity(1);
     if (refusal) return { refusal };
-    return { lackingBytes: this.missingBytes(query.files), toolDigest: digestHere(this.deps.side, query) };
+    return { lackingBytes: this.missingBytes(query.files), toolDigest: getLocalToolDigest(this.deps.side, query) };
   }
 
   /** Handles a job offer. Returns a rejection, or undefined once the job is stored on disk. */
   async offer(
     peer: string,
-    { account, lease, attempt, records, toolDigest, isUnchecked }: Offer,
-  ): Promise<Refusal | undefined> {
+    { account, lease, attempt, records, toolDigest, isUnchecked }: LendingJobOffer,
+  ): Promise<LendingRejection | undefined> {
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
     const { id: job, tool, toolVersion, toolCode, references } = records.job;
@@ -95,11 +107,11 @@ export class Lender implements Part {
     if (known !== undefined || keeper.isHome(account) || [...this.accepting].some((item) => item.job === job)) {
       return refuse('job', 'it already has this job');
     }
-    const files = filesOfRecords(records);
-    const loan: Loan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
-    const note: JobNote = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
-    const incoming = newTracked(note, { attempt, crashes: 0 });
-    const uncertain = isUnchecked ? whyNotUnchecked(side, records.job) : undefined;
+    const files = listLoanInputFiles(records);
+    const loan: SlotLoan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
+    const note: JobQueueRecord = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
+    const incoming = createTrackedJob(note, { attempt, crashes: 0 });
+    const uncertain = isUnchecked ? checkUnverifiedLoan(side, records.job) : undefined;
     const refusal =
       this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
@@ -114,10 +126,10 @@ export class Lender implements Part {
     } finally {
       this.accepting.delete(incoming);
     }
-    const view = viewOfRecords(account, records);
+    const view = createViewFromLoanRecords(account, records);
     const item = Object.assign(keeper.track(note, undefined), { attempt, cost: incoming.cost });
     if (keeper.dispatcher.isTaking) keeper.consider(item, view);
-    else giveBack(side, item, 'that node is no longer starting jobs');
+    else returnJobToBorrower(side, item, 'that node is no longer starting jobs');
     if (keeper.loans.size === 1) this.wakeup.wake();
     logger.info({ job, peer, attempt }, 'accepted a job from another node');
     return undefined;
@@ -137,7 +149,7 @@ export class Lender implements Part {
   /** Tells a lender whether an attempt is obsolete, according to this node's copy of the account log. */
   async isOver({ account, job, attempt }: LentAttempt): Promise<boolean> {
     const { keeper, log } = this.deps.side;
-    return keeper.isHome(account) && isOver((await log.view(account)).get('job', job), attempt);
+    return keeper.isHome(account) && isAttemptObsolete((await log.view(account)).get('job', job), attempt);
   }
 
   private async renew(item: TrackedJob, signal: AbortSignal): Promise<void> {
@@ -145,8 +157,9 @@ export class Lender implements Part {
     const { account, job, note } = item;
     if (note.loan === undefined) return;
     const { attempt, acceptedAt, records } = note.loan;
-    const fetchMs = FETCH_MS_MIN + bytesOf(filesOfRecords(records)) / FETCH_BYTES_PER_MS;
-    if (side.clock.now() - acceptedAt > fetchMs) giveBack(side, item, "the job's inputs did not arrive in time");
+    const fetchMs = LOAN_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLoanInputFiles(records)) / FETCH_BYTES_PER_MS;
+    if (side.clock.now() - acceptedAt > fetchMs)
+      returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
     try {
       const request = { account, job, attempt };
       if (await (side.keeper.isHome(account) ? this.isOver(request) : this.deps.renew(request, signal)))
@@ -163,12 +176,12 @@ export class Lender implements Part {
     const { keeper, store, queue } = side;
     if (!keeper.loans.has(item) || item.phase === 'ending') return;
     keeper.dispatcher.overtake(item);
-    giveBack(side, item, 'the run is no longer needed');
+    returnJobToBorrower(side, item, 'the run is no longer needed');
     await store.commit([queue.forget(item.job)]);
   }
 
   /** Checks whether this node accepts jobs with this tool, reference data and inputs from the peer. */
-  private checkJobKind(peer: string, query: SlotQuestion): Refusal | undefined {
+  private checkJobKind(peer: string, query: LendingSlotRequest): LendingRejection | undefined {
     const { tool: id, toolVersion, toolDigest, files } = query;
     const { side, nameOf } = this.deps;
     const { slots, mayHoldFrom } = this.options;
@@ -176,13 +189,13 @@ export class Lender implements Part {
     if (mayHoldFrom !== null && !mayHoldFrom.includes(nameOf(peer))) {
       return refuse('node', `it does not accept data from ${nameOf(peer)} (replication.mayHoldFrom)`);
     }
-    const why = whyNotTool(side, id, toolVersion);
+    const why = checkToolOffloadable(side, id, toolVersion);
     if (why !== undefined) return refuse('tool', why);
     const tool = side.toolbox.tool(id, toolVersion);
     // A home node that sends no digests runs an earlier release, whose bundled tools differ despite equal versions.
     const isOtherRelease = toolDigest === undefined && query.toolCode === undefined && tool?.bundled;
-    const own = digestHere(side, query);
-    if (isOtherRelease || own === undefined || own !== (toolDigest ?? own)) return refuse('tool', OTHER_TOOL);
+    const own = getLocalToolDigest(side, query);
+    if (isOtherRelease || own === undefined || own !== (toolDigest ?? own)) return refuse('tool', TOOL_MISMATCH_REASON);
     try {
       if (tool !== undefined) side.programs?.refuse(tool);
     } catch (error) {
@@ -190,7 +203,7 @@ export class Lender implements Part {
     }
     for (const reference of query.references ?? []) {
       const state = reference.digest === undefined ? 'different' : side.capabilities?.references.stateOf(reference);
-      const name = describeNeed({ kind: 'reference', ...reference });
+      const name = describeRunRequirement({ kind: 'reference', ...reference });
       if (state === 'checking') return refuse('busy', `it is still checking ${name}`);
       if (state !== 'present') return refuse('tool', `it does not have ${name} with the same content`);
     }
@@ -201,19 +214,23 @@ export class Lender implements Part {
   }
 
   /** Validates an offered job against the local tool and routing rules, and sets the number of slots that it needs. */
-  private checkJob(item: TrackedJob, { records }: Loan): Refusal | undefined {
+  private checkJob(item: TrackedJob, { records }: SlotLoan): LendingRejection | undefined {
     const { side } = this.deps;
     const { router } = side.keeper.dispatcher;
-    const view = viewOfRecords(item.account, records);
+    const view = createViewFromLoanRecords(item.account, records);
     const [job] = view.openJobs();
     if (job === undefined) throw new Error('the offered records contain no job');
     try {
-      const ready = readiness(view, job, {
-        ...{ peerId: side.self, hasBlob: () => true, isPaused: () => false },
-        conversions: () => conversionsFor(side, view, job),
+      const ready = checkInputReadiness(view, job, {
+        peerId: side.self,
+        hasBlob: () => true,
+        isPaused: () => false,
+        conversions: () => getRequiredConversions(side, view, job),
       });
       const why =
-        ready.is === 'ready' ? whyNotParameters(side, view, job) : `the job's inputs are not ready: ${ready.reason}`;
+        ready.is === 'ready'
+          ? checkOffloadedParameters(side, view, job)
+          : `the job's inputs are not ready: ${ready.reason}`;
       if (why !== undefined) return refuse('job', why);
     } catch (error) {
       return refuse('job', describeError(error));
@@ -226,7 +243,7 @@ export class Lender implements Part {
     return undefined;
   }
 
-  private checkCapacity(cost: number): Refusal | undefined {
+  private checkCapacity(cost: number): LendingRejection | undefined {
     const { keeper, queue, executor } = this.deps.side;
     if (!keeper.dispatcher.isTaking) return refuse('busy', 'it is not starting jobs at the moment');
     if (queue.peek(['local', 'upload']) !== undefined) return refuse('busy', 'its own users have jobs waiting');
@@ -238,8 +255,8 @@ export class Lender implements Part {
     return free < cost ? refuse('busy', 'it has no free slot') : undefined;
   }
 
-  private missingBytes(files: SlotQuestion['files']): number {
-    return bytesOf(files.filter(({ blob }) => !this.deps.side.blobs.has(blob)));
+  private missingBytes(files: LendingSlotRequest['files']): number {
+    return sumFileSizes(files.filter(({ blob }) => !this.deps.side.blobs.has(blob)));
   }
 }
 
@@ -247,6 +264,6 @@ function costOf(items: readonly TrackedJob[]): number {
   return items.reduce((sum, { cost = 1 }) => sum + cost, 0);
 }
 
-function refuse(of: Refusal['of'], reason: string): Refusal {
-  return { of, reason: clip(reason, REASON_CHARS_MAX) };
+function refuse(of: LendingRejection['of'], reason: string): LendingRejection {
+  return { of, reason: clipText(reason, REASON_CHARS_MAX) };
 }

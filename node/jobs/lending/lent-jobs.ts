@@ -6,50 +6,50 @@
  */
 
 import type {
+  LendingJobOffer,
+  LendingRejection,
+  LendingSlotRequest,
+  LendingSlotResponse,
   LentAttempt,
-  LoanRecords,
-  Offer,
-  Refusal,
-  SlotAnswer,
-  SlotQuestion,
+  LentJobRecords,
 } from '../../../protocol/calls/lending.js';
-import type { Applied } from '../../../protocol/log/account-log.js';
+import type { EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
-import type { JobNote } from '../queue/queue.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
+import type { JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
-import { lentAttempt } from './fence.js';
-import type { JobSide } from './job-side.js';
-import { digestHere } from './lendable.js';
-import type { Refusals } from './refusals.js';
+import { getLatestLentAttempt } from './fence.js';
+import type { JobComponents } from './job-side.js';
+import { getLocalToolDigest } from './lendable.js';
+import type { LenderRejectionCache } from './refusals.js';
 
 /** Client for the requests that a borrower sends to a lender. Each call uses its protocol's deadline. */
-export interface LenderLine {
-  slot(peer: string, question: SlotQuestion, signal: AbortSignal): Promise<SlotAnswer>;
-  offer(peer: string, offer: Offer, signal: AbortSignal): Promise<Refusal | undefined>;
+export interface LenderClient {
+  slot(peer: string, question: LendingSlotRequest, signal: AbortSignal): Promise<LendingSlotResponse>;
+  offer(peer: string, offer: LendingJobOffer, signal: AbortSignal): Promise<LendingRejection | undefined>;
   recall(peer: string, attempt: LentAttempt, signal: AbortSignal): Promise<void>;
 }
 
-export interface LentJobsDeps {
-  side: JobSide;
-  line: LenderLine;
-  refusals: Pick<Refusals, 'remember'>;
-  background: Background;
+export interface OffloadedJobsDeps {
+  side: JobComponents;
+  line: LenderClient;
+  refusals: Pick<LenderRejectionCache, 'remember'>;
+  background: BackgroundTasks;
   /** Called after each job offer to a lender. */
   onLent(): void;
 }
 
 /** Whether this node may offload the job. Only the home node may; a temporary home runs its jobs itself. */
-export function mayLend({ leases }: Pick<JobSide, 'leases'>, { account }: TrackedJob): boolean {
+export function canOffloadJob({ leases }: Pick<JobComponents, 'leases'>, { account }: TrackedJob): boolean {
   const lease = leases.current(account);
   return lease !== undefined && lease.standIn === undefined;
 }
 
-export class LentJobs {
+export class OffloadedJobs {
   /** Offloaded jobs, which still count against this node's concurrency limits. */
   private readonly lent = new Map<string, TrackedJob>();
 
-  constructor(private readonly deps: LentJobsDeps) {}
+  constructor(private readonly deps: OffloadedJobsDeps) {}
 
   /** Stops counting jobs whose account has moved away, since no event reports that. */
   uncountMoved(): void {
@@ -60,7 +60,7 @@ export class LentJobs {
   async send(
     item: TrackedJob,
     to: { peer: string; name: string },
-    records: LoanRecords,
+    records: LentJobRecords,
     signal: AbortSignal,
     isUnchecked = false,
   ): Promise<boolean> {
@@ -79,7 +79,7 @@ export class LentJobs {
             lease,
             attempt,
             records,
-            toolDigest: digestHere(side, records.job),
+            toolDigest: getLocalToolDigest(side, records.job),
             ...(isUnchecked && { isUnchecked }),
           },
           signal,
@@ -114,11 +114,15 @@ export class LentJobs {
       const { view } = await log.append(item.account, (view) => {
         const job = view.get('job', item.job);
         const isOpen = job !== undefined && job.outcome === undefined && !job.cancelled;
-        if (!isOpen || !mayLend(this.deps.side, item) || !keeper.dispatcher.isTaking) return [];
+        if (!isOpen || !canOffloadJob(this.deps.side, item) || !keeper.dispatcher.isTaking) return [];
         if (!queue.remove(item.job) && !keeper.needs.waiting.has(item)) return [];
         lease = leases.current(item.account)?.token;
         const startedAt = clock.now();
-        const note: JobNote = { ...item.note, elsewhere: to.peer, elsewhereRun: { startedAt, wasSilent: false } };
+        const note: JobQueueRecord = {
+          ...item.note,
+          elsewhere: to.peer,
+          elsewhereRun: { startedAt, wasSilent: false },
+        };
         // Update the job before the write completes, so that it is not queued again in the meantime.
         Object.assign(item, { note, attempt: item.attempt + 1 });
         this.count(item);
@@ -161,12 +165,12 @@ export class LentJobs {
     this.count(item);
   }
 
-  recallCancelled({ account, entries, own }: Applied): void {
+  recallCancelled({ account, entries, own }: EntriesAppliedEvent): void {
     for (const { type, payload } of own ? entries : []) {
       const job = payload.id;
       if (type !== 'job.cancelled' || typeof job !== 'string') continue;
       this.deps.background.run('finding the lender of a cancelled job', async () => {
-        const lent = lentAttempt((await this.deps.side.log.view(account)).get('job', job));
+        const lent = getLatestLentAttempt((await this.deps.side.log.view(account)).get('job', job));
         if (lent !== undefined) this.recall(lent.executor, { account, job, attempt: lent.attempt });
       });
     }

@@ -2,11 +2,11 @@
  * The lender's view of another node's job: a few records, stored in the job's queue record and presented as a whole
  * account. The lender never reads the account log, of which it has at most a stale copy.
  */
-import type { AccountView, RecordKind, Records } from '../../../protocol/account/records.js';
-import type { LoanRecords } from '../../../protocol/calls/lending.js';
+import type { AccountView, RecordKind, RecordsByKind } from '../../../protocol/account/records.js';
+import type { LentJobRecords } from '../../../protocol/calls/lending.js';
 import { CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
 
-export interface Loan {
+export interface SlotLoan {
   /** PeerId of the node that offered the job. */
   home: string;
   /** PeerId of the node that runs the job. */
@@ -15,30 +15,39 @@ export interface Loan {
   attempt: number;
   /** When the lender accepted the job, in Unix milliseconds. */
   acceptedAt: number;
-  records: LoanRecords;
+  records: LentJobRecords;
 }
 
 /** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */
-const CONVERTED: NonNullable<Records['job']['outcome']> = {
-  ...{ state: 'ok', epoch: 0, attempt: 1, executor: '', exitCode: 0, startedAt: null, endedAt: 0 },
-  ...{ commandLine: '', stdout: '', stderr: '', outputs: {} },
+const CONVERTED: NonNullable<RecordsByKind['job']['outcome']> = {
+  state: 'ok',
+  epoch: 0,
+  attempt: 1,
+  executor: '',
+  exitCode: 0,
+  startedAt: null,
+  endedAt: 0,
+  commandLine: '',
+  stdout: '',
+  stderr: '',
+  outputs: {},
 };
 
-const views = new WeakMap<Loan, AccountView>();
+const views = new WeakMap<SlotLoan, AccountView>();
 
 /** Returns the account view for a job in a lent slot, or undefined for one of this node's own jobs. */
-export function viewOfLoan({ account, loan }: { account: string; loan?: Loan }): AccountView | undefined {
+export function getLoanAccountView({ account, loan }: { account: string; loan?: SlotLoan }): AccountView | undefined {
   if (loan === undefined) return undefined;
   const attempts = { [loan.attempt]: { executor: loan.lender, startedAt: loan.acceptedAt } };
-  const view = views.get(loan) ?? viewOfRecords(account, loan.records, attempts);
+  const view = views.get(loan) ?? createViewFromLoanRecords(account, loan.records, attempts);
   views.set(loan, view);
   return view;
 }
 
-export function viewOfRecords(
+export function createViewFromLoanRecords(
   account: string,
-  { job, user, datasets, collections }: LoanRecords,
-  attempts: Records['job']['attempts'] = {},
+  { job, user, datasets, collections }: LentJobRecords,
+  attempts: RecordsByKind['job']['attempts'] = {},
 ): AccountView {
   const recordFields = { applied: 0, writtenAt: job.createdAt };
   const owner = { id: account, passwordHash: '', createdAt: 0, preferences: {}, purged: false };
@@ -48,13 +57,13 @@ export function viewOfRecords(
       ? []
       : [{ ...own, id: conversion, outputs: { [CONVERTER_OUTPUT]: id }, outcome: CONVERTED }],
   );
-  const kinds: { [K in RecordKind]?: Map<string, Records[K]> } = {
+  const kinds: { [K in RecordKind]?: Map<string, RecordsByKind[K]> } = {
     job: byId([...conversions, own]),
     account: byId(user === undefined ? [] : [{ ...owner, ...user, ...recordFields }]),
     dataset: byId(datasets.map((dataset) => ({ ...dataset, ...recordFields, purged: false }))),
     collection: byId(collections.map((collection) => ({ ...collection, ...recordFields }))),
   };
-  const list = <K extends RecordKind>(kind: K): Records[K][] => [...(kinds[kind]?.values() ?? [])];
+  const list = <K extends RecordKind>(kind: K): RecordsByKind[K][] => [...(kinds[kind]?.values() ?? [])];
   return {
     account,
     get: (kind, id) => kinds[kind]?.get(id),
@@ -76,12 +85,12 @@ export function viewOfRecords(
 }
 
 /** Returns the distinct blobs of the job's inputs. */
-export function filesOfRecords({ datasets }: LoanRecords): { blob: string; size: number }[] {
+export function listLoanInputFiles({ datasets }: LentJobRecords): { blob: string; size: number }[] {
   const files = datasets.flatMap(({ content }) => content?.files ?? []);
   return [...new Map(files.map(({ blob, size }) => [blob, { blob, size }])).values()];
 }
 
-export function bytesOf(files: readonly { size: number }[]): number {
+export function sumFileSizes(files: readonly { size: number }[]): number {
   return files.reduce((sum, { size }) => sum + size, 0);
 }
 

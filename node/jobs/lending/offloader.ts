@@ -6,48 +6,54 @@
  * any event when a run takes longer than expected.
  */
 
-import { type Need, needsOfJob } from '../../../protocol/account/needs.js';
+import { getJobRunRequirements, type RunRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { LoanRecords, SlotAnswer, SlotQuestion } from '../../../protocol/calls/lending.js';
+import type { LendingSlotRequest, LendingSlotResponse, LentJobRecords } from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { TrackedJob } from '../tracked.js';
 import {
-  type ChoiceFacts,
-  choose,
-  chooseAny,
-  HAND_OVER_MS,
-  type Peer,
-  type Wait,
-  waitHere,
-  whyNotPeer,
+  checkLenderEligibility,
+  chooseCapableLender,
+  chooseFastestLender,
+  estimateLocalWait,
+  type LenderCandidate,
+  type LocalWaitEstimate,
+  OFFLOAD_OVERHEAD_MS,
+  type OffloadDecisionInput,
 } from './choice.js';
-import { lendersOf } from './failed-runs.js';
-import type { JobSide } from './job-side.js';
-import { digestHere, OTHER_TOOL, pack, packUnchecked, whyNotDestination } from './lendable.js';
-import { type LenderLine, LentJobs, mayLend } from './lent-jobs.js';
-import { bytesOf, filesOfRecords } from './loan.js';
-import { kindOf, Refusals } from './refusals.js';
+import { listPastLenders } from './failed-runs.js';
+import type { JobComponents } from './job-side.js';
+import {
+  buildLoanRecords,
+  buildUnverifiedLoanRecords,
+  checkDestinationOffloadable,
+  getLocalToolDigest,
+  TOOL_MISMATCH_REASON,
+} from './lendable.js';
+import { canOffloadJob, type LenderClient, OffloadedJobs } from './lent-jobs.js';
+import { listLoanInputFiles, sumFileSizes } from './loan.js';
+import { jobRequirementsKey, LenderRejectionCache } from './refusals.js';
 
-export interface OffloaderDeps {
+export interface JobOffloaderDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
   whyNotPlaced?(account: string, peer: string): string | undefined;
-  side: JobSide;
-  line: LenderLine;
-  peers: { list(): Peer[]; onChange(listener: () => void): () => void };
+  side: JobComponents;
+  line: LenderClient;
+  peers: { list(): LenderCandidate[]; onChange(listener: () => void): () => void };
   /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
-  nodesWith?(needs: Need[], signal: AbortSignal): Promise<string[]>;
+  nodesWith?(needs: RunRequirement[], signal: AbortSignal): Promise<string[]>;
   bytesPerSecond(): number | undefined;
   /** Called after a job has been offered to a lender. */
   onLent(): void;
 }
 
 /** Maximum number of times a job is offloaded before it must run on its home node. */
-export const OFFERS_MAX = 3;
+export const OFFLOAD_ATTEMPTS_MAX = 3;
 /** Maximum number of peers queried for one job. */
 const QUERIED_PEERS_MAX = 4;
 /** Maximum number of ineligible peers listed in an explanation. */
@@ -61,27 +67,27 @@ const POLL_BACKOFF = { firstMs: 1000, mostMs: 30_000 };
 /** Backoff before offering a returned job again. A job that only other nodes can run is retried indefinitely. */
 const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
 
-export class Offloader implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class JobOffloader implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
   /** Jobs that can never be offloaded. */
   private readonly pinned = new WeakSet<TrackedJob>();
-  private readonly packed = new WeakMap<TrackedJob, LoanRecords>();
-  private readonly lent: LentJobs;
-  private readonly refusals: Refusals;
+  private readonly packed = new WeakMap<TrackedJob, LentJobRecords>();
+  private readonly lent: OffloadedJobs;
+  private readonly refusals: LenderRejectionCache;
   /** Monotonic time after which a job that this node cannot run may be offered again. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
 
   constructor(
-    private readonly deps: OffloaderDeps,
+    private readonly deps: JobOffloaderDeps,
     /** While `isOff` is set, no jobs are offered, but offloaded jobs are still recalled when cancelled. */
     private readonly options: { maySendTo: readonly string[] | null; isOff?: boolean },
   ) {
-    this.background = new Background({ log: deps.side.logger });
-    this.refusals = new Refusals(deps.side);
-    this.lent = new LentJobs({ ...deps, refusals: this.refusals, background: this.background });
-    this.wakeup = new Wakeup(deps.side.clock);
+    this.background = new BackgroundTasks({ log: deps.side.logger });
+    this.refusals = new LenderRejectionCache(deps.side);
+    this.lent = new OffloadedJobs({ ...deps, refusals: this.refusals, background: this.background });
+    this.wakeup = new WakeupSignal(deps.side.clock);
   }
 
   async start(): Promise<void> {
@@ -121,7 +127,7 @@ export class Offloader implements Part {
         logger.warn({ reason: describeError(error) }, 'failed to offload a job');
       }
       await sleep(clock, ROUND_PAUSE_MS, signal);
-      await this.wakeup.wait(signal, this.isIdle ? undefined : pauseAfter(rounds, POLL_BACKOFF));
+      await this.wakeup.wait(signal, this.isIdle ? undefined : getExponentialDelayMs(rounds, POLL_BACKOFF));
     }
   }
 
@@ -145,16 +151,16 @@ export class Offloader implements Part {
   private async offerLacking(signal: AbortSignal): Promise<boolean> {
     const { keeper, log, clock } = this.deps.side;
     const stuck = new Map<string, string[]>();
-    const slices = new Slices('finding nodes with the tools and data that jobs need');
+    const slices = new EventLoopYielder('finding nodes with the tools and data that jobs need');
     let wasOffered = false;
     for (const item of [...keeper.needs.waiting.keys()]) {
       if (slices.isDue()) await slices.pause();
       if (!keeper.dispatcher.isTaking || signal.aborted) break;
-      if (!mayLend(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
+      if (!canOffloadJob(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
       const view = await log.view(item.account);
       const job = view.get('job', item.job);
       if (job === undefined) continue;
-      const kind = `${item.account} ${kindOf(job)}`;
+      const kind = `${item.account} ${jobRequirementsKey(job)}`;
       const reasons = stuck.get(kind);
       if (reasons) item.lending = reasons;
       else {
@@ -164,7 +170,9 @@ export class Offloader implements Part {
           this.pausedUntil.set(
             item,
             clock.monotonic() +
-              (result === 'offered' ? pauseAfter(lendersOf(job).length, RETURN_PAUSE) : POLL_BACKOFF.mostMs),
+              (result === 'offered'
+                ? getExponentialDelayMs(listPastLenders(job).length, RETURN_PAUSE)
+                : POLL_BACKOFF.mostMs),
           );
         wasOffered ||= result === 'offered';
       }
@@ -181,17 +189,17 @@ export class Offloader implements Part {
     const { side, nodesWith } = this.deps;
     const { router } = side.keeper.dispatcher;
     const route = router.route(view, job, item.note);
-    const packed = route.is === 'placed' ? packUnchecked(side, view, job) : { why: route.reason };
+    const packed = route.is === 'placed' ? buildUnverifiedLoanRecords(side, view, job) : { why: route.reason };
     if ('why' in packed) {
       item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
       return 'stays';
     }
     // Advertisements are only hints: the members that are asked give the binding answer.
-    const advertising = await nodesWith?.(needsOfJob(job), signal).catch(() => []);
+    const advertising = await nodesWith?.(getJobRunRequirements(job), signal).catch(() => []);
     const { open, closed } = this.sortPeers(item.account, job, [], advertising);
-    const query = this.buildSlotQuery(job, filesOfRecords(packed.records));
+    const query = this.buildSlotQuery(job, listLoanInputFiles(packed.records));
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
-    const { to, reasons } = chooseAny([...responses, ...closed], lendersOf(job));
+    const { to, reasons } = chooseCapableLender([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
     if (to === undefined) return 'no lender';
     if (route.is !== 'placed' || !side.keeper.needs.waiting.has(item)) return 'stays';
@@ -199,16 +207,16 @@ export class Offloader implements Part {
     return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
-  private buildSlotQuery(job: JobRecord, files: SlotQuestion['files']): SlotQuestion {
+  private buildSlotQuery(job: JobRecord, files: LendingSlotRequest['files']): LendingSlotRequest {
     const { tool, toolVersion, toolCode, references } = job;
-    return { tool, toolVersion, toolDigest: digestHere(this.deps.side, job), toolCode, references, files };
+    return { tool, toolVersion, toolDigest: getLocalToolDigest(this.deps.side, job), toolCode, references, files };
   }
 
   private async tryOffload(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
     const { side, bytesPerSecond } = this.deps;
     const wait = this.waitOf(item);
-    if (!mayLend(this.deps.side, item) || wait === undefined) return false;
-    if (wait.ms <= HAND_OVER_MS) {
+    if (!canOffloadJob(this.deps.side, item) || wait === undefined) return false;
+    if (wait.ms <= OFFLOAD_OVERHEAD_MS) {
       item.lending = ['The job stays on this node: it is expected to start sooner than it could on another node.'];
       return false;
     }
@@ -216,30 +224,37 @@ export class Offloader implements Part {
     const job = view.get('job', item.job);
     if (job === undefined) return false;
     if (item.note.hasFailedAtLender) return this.pin(item, 'it has already failed on another node');
-    const had = lendersOf(job);
+    const had = listPastLenders(job);
     const why =
-      had.length >= OFFERS_MAX ? 'other nodes have returned it too often' : whyNotDestination(item.destination);
+      had.length >= OFFLOAD_ATTEMPTS_MAX
+        ? 'other nodes have returned it too often'
+        : checkDestinationOffloadable(item.destination);
     if (why !== undefined) return this.pin(item, why);
     const { open, closed } = this.sortPeers(item.account, job, had);
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
-      const built = await pack(side, view, job, side.keeper.dispatcher.router.provision(item));
+      const built = await buildLoanRecords(side, view, job, side.keeper.dispatcher.router.provision(item));
       if ('why' in built) return this.pin(item, built.why);
       records = built.records;
       this.packed.set(item, records);
     }
-    const files = records === undefined ? [] : filesOfRecords(records);
+    const files = records === undefined ? [] : listLoanInputFiles(records);
     const query = this.buildSlotQuery(job, files);
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.waitOf(item);
     if (now === undefined) return false;
     const peers = [...responses, ...closed];
-    const { to, reasons } = choose({ wait: now, inputBytes: bytesOf(files), bytesPerSecond: bytesPerSecond(), peers });
+    const { to, reasons } = chooseFastestLender({
+      wait: now,
+      inputBytes: sumFileSizes(files),
+      bytesPerSecond: bytesPerSecond(),
+      peers,
+    });
     item.lending = reasons;
     if (to === undefined || records === undefined) return false;
     // Rebuild the records, because names and metadata may have changed since they were cached.
-    const fresh = await pack(
+    const fresh = await buildLoanRecords(
       side,
       await side.log.view(item.account),
       job,
@@ -256,7 +271,7 @@ export class Offloader implements Part {
   }
 
   /** Estimates the job's local wait, or returns undefined if it is not waiting for a slot. */
-  private waitOf(item: TrackedJob): Wait | undefined {
+  private waitOf(item: TrackedJob): LocalWaitEstimate | undefined {
     const { keeper, queue, executor, clock } = this.deps.side;
     const ahead = queue.ahead(item.job);
     if (ahead === undefined || queue.heldBy(item.job) !== undefined) return undefined;
@@ -264,30 +279,30 @@ export class Offloader implements Part {
     const localRuns = keeper.dispatcher.running().filter(({ lane }) => lane !== 'batch');
     const oldestRunMs = localRuns.reduce((most, { takenAt = now }) => Math.max(most, now - takenAt), 0);
     const queueState = { costAhead: ahead.cost, slots: executor.slots(), oldestRunMs };
-    return waitHere(keeper.prospects.of(item)?.waitMs, queueState);
+    return estimateLocalWait(keeper.prospects.of(item)?.waitMs, queueState);
   }
 
   /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
   private sortPeers(account: string, job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
-    const open: Peer[] = [];
-    const closed: ChoiceFacts['peers'][number][] = [];
+    const open: LenderCandidate[] = [];
+    const closed: OffloadDecisionInput['peers'][number][] = [];
     for (const peer of this.deps.peers.list()) {
       const { peerId, name } = peer;
       const whyNot =
-        whyNotPeer(peer, this.options.maySendTo, had.includes(peerId)) ??
+        checkLenderEligibility(peer, this.options.maySendTo, had.includes(peerId)) ??
         this.deps.whyNotPlaced?.(account, peerId) ??
         this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
         this.refusals.whyNot(peerId, job);
       if (whyNot === undefined) open.push(peer);
       else if (closed.length < LISTED_PEERS_MAX) closed.push({ peer: peerId, name, whyNot });
     }
-    const rank = ({ peerId }: Peer) => Number(preferred.includes(peerId));
+    const rank = ({ peerId }: LenderCandidate) => Number(preferred.includes(peerId));
     open.sort((a, b) => rank(b) - rank(a) || b.slots - b.running - (a.slots - a.running));
     return { open: open.slice(0, QUERIED_PEERS_MAX), closed };
   }
 
-  private async querySlot({ peerId: peer, name }: Peer, query: SlotQuestion, signal: AbortSignal) {
-    let response = await this.deps.line.slot(peer, query, signal).catch((error: unknown): SlotAnswer => {
+  private async querySlot({ peerId: peer, name }: LenderCandidate, query: LendingSlotRequest, signal: AbortSignal) {
+    let response = await this.deps.line.slot(peer, query, signal).catch((error: unknown): LendingSlotResponse => {
       signal.throwIfAborted();
       this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
       return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
@@ -298,7 +313,7 @@ export class Offloader implements Part {
       !('refusal' in response) &&
       (response.toolDigest === undefined || response.toolDigest !== (query.toolDigest ?? response.toolDigest))
     ) {
-      response = { refusal: { of: 'tool', reason: OTHER_TOOL } };
+      response = { refusal: { of: 'tool', reason: TOOL_MISMATCH_REASON } };
     }
     if (!('refusal' in response)) {
       this.refusals.forget(peer);

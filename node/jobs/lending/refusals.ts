@@ -1,16 +1,16 @@
 /** Caches lenders' rejections, so that the same request is not repeated immediately. */
-import type { Refusal, SlotQuestion } from '../../../protocol/calls/lending.js';
+import type { LendingRejection, LendingSlotRequest } from '../../../protocol/calls/lending.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 
-type JobKind = Pick<SlotQuestion, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
+type JobKind = Pick<LendingSlotRequest, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
 
 /** How long each kind of rejection is cached. `node` backs off up to this, as a starting node may soon respond. */
 const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 
 /** Returns a key that is equal for jobs that need the same tool and reference data. */
-export function kindOf({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
+export function jobRequirementsKey({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
   return JSON.stringify([
     tool,
     toolVersion,
@@ -19,17 +19,19 @@ export function kindOf({ tool, toolVersion, toolCode, references = [] }: JobKind
   ]);
 }
 
-export class Refusals {
+export class LenderRejectionCache {
   /** Rejections keyed by peer, or by peer and job kind. `until` is monotonic. */
   private readonly known = new Map<string, { reason: string; until: number; times: number }>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
-  remember(peer: string, job: JobKind, { of, reason }: Refusal): void {
-    const key = of === 'tool' ? `${peer} ${kindOf(job)}` : peer;
+  remember(peer: string, job: JobKind, { of, reason }: LendingRejection): void {
+    const key = of === 'tool' ? `${peer} ${jobRequirementsKey(job)}` : peer;
     const times = of === 'node' ? (this.known.get(key)?.times ?? 0) + 1 : 0;
     const ms =
-      times > 0 ? pauseAfter(times - 1, { firstMs: REFUSAL_MS.busy, mostMs: REFUSAL_MS.node }) : REFUSAL_MS[of];
+      times > 0
+        ? getExponentialDelayMs(times - 1, { firstMs: REFUSAL_MS.busy, mostMs: REFUSAL_MS.node })
+        : REFUSAL_MS[of];
     this.known.delete(key);
     this.known.set(key, { reason, times, until: this.deps.clock.monotonic() + ms });
     if (this.known.size > REFUSALS_MAX) this.known.delete(this.known.keys().next().value as string);
@@ -41,7 +43,8 @@ export class Refusals {
 
   whyNot(peer: string, job: JobKind): string | undefined {
     const now = this.deps.clock.monotonic();
-    return [this.known.get(peer), this.known.get(`${peer} ${kindOf(job)}`)].find((one) => one && one.until > now)
-      ?.reason;
+    return [this.known.get(peer), this.known.get(`${peer} ${jobRequirementsKey(job)}`)].find(
+      (one) => one && one.until > now,
+    )?.reason;
   }
 }

@@ -7,21 +7,21 @@
 import { writeFileSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { reasonText } from '../../../protocol/runtime/errors.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Datatypes, Inspection, InspectLimits } from '../../formats/datatypes/datatypes.js';
-import { atOnce, DISK_FULL, type InRoom, isNoRoom } from '../room.js';
-import { type RunOutput, type RunOutputResult, runPaths } from '../run-spec.js';
+import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, writeImmediately } from '../disk-space.js';
+import { getRunFolderPaths, type RunOutputResult, type RunOutputSpec } from '../run-spec.js';
 import { EXTRA_FILES_MAX } from './found.js';
 import {
-  type BeforeMove,
-  filesIn,
-  globbed,
-  isOwnFolder,
-  lookAt,
-  plainFile,
-  replaceBy,
-  staysInside,
-  TakenFiles,
+  type BeforeMoveHook,
+  findFirstGlobMatch,
+  isRealSubfolder,
+  isSafeRelativePath,
+  listRunFiles,
+  lstatIfExists,
+  MovedWorkFiles,
+  replaceWithCopy,
+  resolveSafeRunFile,
 } from './work-files.js';
 
 /**
@@ -29,12 +29,12 @@ import {
  * wait.
  */
 export async function collectOutputs(
-  deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
+  deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
   folder: string,
-  outputs: readonly RunOutput[],
-  taken = new TakenFiles(folder, deps.inRoom, deps.beforeMove),
+  outputs: readonly RunOutputSpec[],
+  taken = new MovedWorkFiles(folder, deps.inRoom, deps.beforeMove),
 ): Promise<RunOutputResult[]> {
-  const { inRoom = atOnce } = deps;
+  const { inRoom = writeImmediately } = deps;
   const results: RunOutputResult[] = [];
   let extraCount = 0;
   for (const output of outputs) {
@@ -50,8 +50,8 @@ export async function collectOutputs(
         ...(output.metadata ? { metadata: { ...inspection.metadata, ...output.metadata } } : {}),
       });
     } catch (error) {
-      if (isNoRoom(error)) throw error;
-      results.push(failedOutput(output, explain(error)));
+      if (isOutOfSpaceError(error)) throw error;
+      results.push(failedOutputResult(output, describeOutputError(error)));
     }
   }
   return results;
@@ -60,7 +60,7 @@ export async function collectOutputs(
 /** Determines the datatype, peek and metadata of an output file that is known to be safe to read. */
 export async function inspectOutput(
   deps: { datatypes: Datatypes },
-  output: RunOutput,
+  output: RunOutputSpec,
   info: string,
   limits?: InspectLimits,
 ): Promise<RunOutputResult & Pick<Inspection, 'fault'>> {
@@ -68,7 +68,7 @@ export async function inspectOutput(
     const inspection = await deps.datatypes.inspect(output.file, output.extension, limits);
     return { name: output.name, file: output.file, info, ...inspection };
   } catch (error) {
-    const extension = isUndecided(output.extension) ? 'data' : output.extension;
+    const extension = isAutoDetectExtension(output.extension) ? 'data' : output.extension;
     return {
       name: output.name,
       file: output.file,
@@ -77,52 +77,52 @@ export async function inspectOutput(
       peek: '',
       blurb: '',
       metadata: {},
-      info: `The file could not be read as ${extension}: ${explain(error)}`,
+      info: `The file could not be read as ${extension}: ${describeOutputError(error)}`,
     };
   }
 }
 
-export function failedOutput(output: RunOutput, info: string): RunOutputResult {
-  const extension = isUndecided(output.extension) ? 'data' : output.extension;
+export function failedOutputResult(output: RunOutputSpec, info: string): RunOutputResult {
+  const extension = isAutoDetectExtension(output.extension) ? 'data' : output.extension;
   return { name: output.name, state: 'error', extension, peek: '', blurb: '', metadata: {}, info };
 }
 
-export function isUndecided(extension: string): boolean {
+export function isAutoDetectExtension(extension: string): boolean {
   return extension === '' || extension === 'auto' || extension === '_sniff_';
 }
 
-export function explain(error: unknown): string {
-  if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return DISK_FULL;
-  return reasonText(error);
+export function describeOutputError(error: unknown): string {
+  if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return DISK_FULL_MESSAGE;
+  return getErrorMessage(error);
 }
 
 /** Collects the files in an output's extra files folder, such as the images of an HTML report. */
 async function extraFiles(
   folder: string,
-  output: RunOutput,
+  output: RunOutputSpec,
   max: number,
-  inRoom: InRoom,
+  inRoom: DiskSpaceGuard,
 ): Promise<NonNullable<RunOutputResult['extra']>> {
-  const root = filesFolder(output.file);
-  if (!lookAt(root)?.isDirectory()) return [];
+  const root = extraFilesFolder(output.file);
+  if (!lstatIfExists(root)?.isDirectory()) return [];
   const found: NonNullable<RunOutputResult['extra']> = [];
-  const { paths, notes } = await filesIn(root, { recurse: true, shown: 'the folder of extra files' });
+  const { paths, notes } = await listRunFiles(root, { recurse: true, shown: 'the folder of extra files' });
   // Fail the output rather than return an incomplete set of extra files.
   if (notes.length > 0) throw new Error(notes.join(' '));
   for (const path of paths) {
-    const real = await plainFile(folder, join(root, path), path);
+    const real = await resolveSafeRunFile(folder, join(root, path), path);
     if (real === undefined) continue;
     if (found.length >= max) throw new Error(`The job produced more than the limit of ${EXTRA_FILES_MAX} extra files.`);
     const file = join(root, path);
     // Replace symbolic and hard links with a copy that nothing else can modify.
-    if (real !== file || (await lstat(file)).nlink > 1) await replaceBy(folder, real, file, inRoom);
+    if (real !== file || (await lstat(file)).nlink > 1) await replaceWithCopy(folder, real, file, inRoom);
     found.push({ path, file });
   }
   return found;
 }
 
 /** Returns a dataset's extra files folder, which templates know as `$output.files_path`. */
-export function filesFolder(file: string): string {
+export function extraFilesFolder(file: string): string {
   return `${file}_files`;
 }
 
@@ -132,25 +132,25 @@ export function filesFolder(file: string): string {
  */
 async function secureOutputFile(
   folder: string,
-  output: RunOutput,
-  taken: TakenFiles,
-  inRoom: InRoom,
+  output: RunOutputSpec,
+  taken: MovedWorkFiles,
+  inRoom: DiskSpaceGuard,
 ): Promise<string | undefined> {
-  if (!(await isOwnFolder(folder, runPaths(folder).outputs))) {
+  if (!(await isRealSubfolder(folder, getRunFolderPaths(folder).outputs))) {
     throw new Error('The tool replaced its output folder, so no outputs were collected.');
   }
   let missing: string | undefined;
   if (output.fromWorkDir !== undefined) {
-    if (!staysInside(output.fromWorkDir)) {
+    if (!isSafeRelativePath(output.fromWorkDir)) {
       throw new Error('The output was not collected, because the tool wrapper points outside the working folder.');
     }
-    const path = await globbed(folder, output.fromWorkDir, taken.paths());
+    const path = await findFirstGlobMatch(folder, output.fromWorkDir, taken.paths());
     // If the `from_work_dir` file is missing, use whatever the command wrote directly to the output.
     if (path === undefined || !(await taken.take(path, output.file))) {
       missing = `The tool did not write ${output.fromWorkDir}.`;
     }
   }
-  const stat = lookAt(output.file);
+  const stat = lstatIfExists(output.file);
   if (stat === undefined) {
     await inRoom(() => makeEmpty(output.file));
     return missing ?? 'The tool did not write this output.';
@@ -158,7 +158,7 @@ async function secureOutputFile(
   if (stat.isSymbolicLink())
     throw new Error('The tool replaced this output with a symbolic link, which is not allowed.');
   if (!stat.isFile()) throw new Error('The tool replaced this output with something that is not a regular file.');
-  if (stat.nlink > 1) await replaceBy(folder, output.file, output.file, inRoom);
+  if (stat.nlink > 1) await replaceWithCopy(folder, output.file, output.file, inRoom);
   return stat.size === 0 ? missing : undefined;
 }
 

@@ -13,43 +13,53 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { INSPECT_DEFAULTS } from '../../formats/datatypes/inspect.js';
-import type { Failure } from '../destination.js';
-import { type Filler, fillerOf, isDiskFull } from '../handler/full-disk.js';
-import { environmentOf } from '../handler/run-environment.js';
-import { endOfLog, logsIn, wholeLog } from '../handler/run-log.js';
+import type { RunFailureReason } from '../destination.js';
+import { type DiskSpaceGuard, hasDiskFullMessage, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
+import { type DiskFullCause, findDiskFullCause, isDiskFull } from '../handler/full-disk.js';
+import { buildRunEnvironment } from '../handler/run-environment.js';
+import { readFullLog, readLogTail, readRunLogs } from '../handler/run-log.js';
 import {
-  appendLine,
-  type KeptRun,
-  mark,
-  markedAt,
-  markStopped,
-  parsed,
-  readLines,
-  readMarks,
-  readState,
-  stateFile,
-  stateFolder,
+  appendRunStateLine,
+  getRunMarkerTime,
+  readRunMarkers,
+  readRunStateFile,
+  readRunStateLines,
+  runStateFile,
+  runStateFolder,
+  type SavedRun,
+  tryParseJsonWithSchema,
+  writeRunMarker,
+  writeStopMarker,
 } from '../handler/run-state.js';
-import { type EndFacts, FILLED, type ToolEnd, toolEnd } from '../handler/tool-end.js';
-import { ToolVersions } from '../handler/tool-versions.js';
-import { type InRoom, isNoRoom, RoomLacking, saysDiskFull } from '../room.js';
 import {
+  determineToolExit,
+  JOB_FILLED_DISK_MESSAGE,
+  type ToolExitEvidence,
+  type ToolExitStatus,
+} from '../handler/tool-exit.js';
+import { ToolVersionCache } from '../handler/tool-versions.js';
+import {
+  getRunFolderPaths,
   type RunLog,
-  type RunOutput,
   type RunOutputResult,
+  type RunOutputSpec,
   type RunResult,
   type RunSpec,
-  runPaths,
-  runResult,
+  runResultSchema,
 } from '../run-spec.js';
-import { type CommandWork, hasPathVanished, notStarted, startOf } from '../runners/start.js';
-import { machineBoot } from '../runners/this-machine.js';
-import { collectOutputs, explain, failedOutput, isUndecided } from './collect.js';
-import { type Discovered, discover } from './discover.js';
-import type { Indexer } from './index-files.js';
-import { changedWhileRead } from './linked-inputs.js';
-import { type Provided, readProvided } from './provided-metadata.js';
-import { judge, OUT_OF_MEMORY } from './verdict.js';
+import { getMachineBootId } from '../runners/local-runner.js';
+import {
+  describeLaunchFailure,
+  isVanishedMountError,
+  prepareLaunchCommand,
+  type ToolCommandWorkload,
+} from '../runners/start.js';
+import { collectOutputs, describeOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
+import { type DiscoveredOutputs, discoverDatasets } from './discover.js';
+import { applyFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
+import type { OutputIndexer } from './index-files.js';
+import { checkLinkedInputsUnchanged } from './linked-inputs.js';
+import { readToolProvidedMetadata, type ToolProvidedMetadata } from './provided-metadata.js';
 
 const MOVES = 'moves';
 const RESULT = 'result.json';
@@ -58,7 +68,7 @@ const COLLECT_CRASHES_MAX = 3;
 /** Matches allocation errors in stderr. Under a per-process memory limit, programs fail instead of being killed. */
 const NO_MEMORY = /cannot allocate|out of memory|memory exhausted|MemoryError|bad_alloc/i;
 
-export interface CollectorDeps {
+export interface RunResultCollectorDeps {
   clock: Clock;
   datatypes: Datatypes;
   log: Logger;
@@ -66,9 +76,9 @@ export interface CollectorDeps {
 }
 
 /** The handler's helpers for collecting one run. */
-export interface Around {
-  inRoom: InRoom;
-  indexer: Indexer;
+export interface OutputCollectionContext {
+  inRoom: DiskSpaceGuard;
+  indexer: OutputIndexer;
   signal: AbortSignal;
 }
 
@@ -79,32 +89,32 @@ type CollectedOutputs = Omit<RunResult, keyof Logs | 'exitCode' | 'startedAt' | 
 interface RunAssessment {
   state: 'ok' | 'error';
   message?: string;
-  failure?: Failure;
+  failure?: RunFailureReason;
 }
 
-export class Collector {
-  private readonly versions: ToolVersions;
+export class RunResultCollector {
+  private readonly versions: ToolVersionCache;
   /** Run folder → number of the collection attempt in progress. */
   private readonly attempts = new Map<string, number>();
   /** When a run was last found to have filled the disk. */
   private filledAt = 0;
 
   constructor(
-    private readonly deps: CollectorDeps,
+    private readonly deps: RunResultCollectorDeps,
     private readonly options: { path: string },
   ) {
-    this.versions = new ToolVersions(deps);
+    this.versions = new ToolVersionCache(deps);
   }
 
   /**
    * Collects a run whose processes have all exited.
-   * @throws `RoomLacking` if the run must be repeated with more disk space
+   * @throws `InsufficientSpaceError` if the run must be repeated with more disk space
    */
   async collect(
-    run: KeptRun,
-    work: CommandWork,
-    gone: EndFacts['gone'],
-    context: Around,
+    run: SavedRun,
+    work: ToolCommandWorkload,
+    gone: ToolExitEvidence['gone'],
+    context: OutputCollectionContext,
   ): Promise<RunResult | { lost: string }> {
     try {
       return await this.result(run, work, gone, context);
@@ -114,33 +124,33 @@ export class Collector {
   }
 
   private async result(
-    run: KeptRun,
-    work: CommandWork,
-    gone: EndFacts['gone'],
-    context: Around,
+    run: SavedRun,
+    work: ToolCommandWorkload,
+    gone: ToolExitEvidence['gone'],
+    context: OutputCollectionContext,
   ): Promise<RunResult | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
-    const saved = parsed(readState(folder, RESULT), runResult);
+    const saved = tryParseJsonWithSchema(readRunStateFile(folder, RESULT), runResultSchema);
     if (saved !== undefined) return saved;
-    const marks = readMarks(folder);
-    const paths = runPaths(folder);
+    const marks = readRunMarkers(folder);
+    const paths = getRunFolderPaths(folder);
     const logBytes = { stdout: sizeOf(paths.stdout), stderr: sizeOf(paths.stderr) };
     const outputBytes = work.outputs.reduce((most, { file }) => Math.max(most, sizeOf(file)), 0);
-    const shellLogs = [stateFile(folder, 'said'), paths.shellLog];
+    const shellLogs = [runStateFile(folder, 'said'), paths.shellLog];
     const isSignalled = (marks.exitCode ?? 0) > 128 && shellLogs.some((file) => sizeOf(file) > 0);
-    const end = toolEnd(spec, { marks, gone, isSignalled, logBytes, outputBytes });
+    const end = determineToolExit(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
     for (const log of ['stdout', 'stderr'] as const) {
       // The supervisor limits logs only to a whole block. Write the marker first, as truncating hides that the log was
       // too long.
       if (logBytes[log] <= spec.limits.logBytesMax) continue;
-      markStopped(folder, log);
+      writeStopMarker(folder, log);
       truncateSync(paths[log], spec.limits.logBytesMax);
     }
-    const logs = await logsIn(folder);
-    const startedAt = (spec.batch && markedAt(folder, `started.${marks.group}`)) || run.givenAt;
-    const endedAt = Math.max(startedAt, markedAt(folder, `exit.${marks.exitCode}`) ?? this.deps.clock.now());
+    const logs = await readRunLogs(folder);
+    const startedAt = (spec.batch && getRunMarkerTime(folder, `started.${marks.group}`)) || run.givenAt;
+    const endedAt = Math.max(startedAt, getRunMarkerTime(folder, `exit.${marks.exitCode}`) ?? this.deps.clock.now());
     const base = { exitCode: end.exitCode, ...logs, startedAt, endedAt };
     let result: RunResult;
     try {
@@ -148,16 +158,21 @@ export class Collector {
       if ('lost' in judged) return judged;
       result = { ...base, ...judged };
     } catch (error) {
-      if (context.signal.aborted || isNoRoom(error)) throw error;
+      if (context.signal.aborted || isOutOfSpaceError(error)) throw error;
       this.deps.log.warn(
         { request: spec.request, job: spec.job, err: error },
         'failed to collect the outputs of a run',
       );
-      result = { ...base, ...withoutOutputs(work, `The job's outputs could not be collected: ${explain(error)}`) };
+      result = {
+        ...base,
+        ...withoutOutputs(work, `The job's outputs could not be collected: ${describeOutputError(error)}`),
+      };
     }
     // Do not save the result after an abort, because indexes may have been skipped.
     context.signal.throwIfAborted();
-    await context.inRoom(async () => writeFileSync(stateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }));
+    await context.inRoom(async () =>
+      writeFileSync(runStateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }),
+    );
     return result;
   }
 
@@ -165,42 +180,42 @@ export class Collector {
   leave({ folder }: RunSpec): void {
     const times = this.attempts.get(folder);
     try {
-      if (times !== undefined) mark(folder, `left.${times}`);
+      if (times !== undefined) writeRunMarker(folder, `left.${times}`);
     } catch {
       // Without the marker, the interruption counts as a handler crash.
     }
   }
 
   private async assessAndCollect(
-    run: KeptRun,
-    work: CommandWork,
-    end: ToolEnd,
+    run: SavedRun,
+    work: ToolCommandWorkload,
+    end: ToolExitStatus,
     logs: Logs,
-    context: Around,
+    context: OutputCollectionContext,
   ): Promise<CollectedOutputs | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
     const prevented = end.stopped
       ? undefined
-      : notStarted(spec, work, { ...end, lastWords: () => endOfLog(logs.stderr) });
+      : describeLaunchFailure(spec, work, { ...end, lastWords: () => readLogTail(logs.stderr) });
     // A mounted path has disappeared. Retry, because the next attempt plans its mounts without that path.
-    if (prevented !== undefined && hasPathVanished(prevented)) return { lost: prevented };
+    if (prevented !== undefined && isVanishedMountError(prevented)) return { lost: prevented };
     const assessment = await this.assess(spec, work, end, logs, prevented);
     const blame = assessment.state === 'error' ? await this.blame(run, end, logs) : undefined;
-    if (blame === 'nobody') throw new RoomLacking(0);
+    if (blame === 'nobody') throw new InsufficientSpaceError(0);
     if (blame === 'another') return { lost: 'another job filled the disk' };
     if (blame === 'itself') {
       // Write the marker before removing the files, which are the only evidence that this run filled the disk.
-      markStopped(folder, 'filled');
+      writeStopMarker(folder, 'filled');
       this.filledAt = this.deps.clock.now();
-      const { working, outputs, temporary, home } = runPaths(folder);
+      const { working, outputs, temporary, home } = getRunFolderPaths(folder);
       for (const path of [working, outputs, temporary, home]) await rm(path, { recursive: true, force: true });
-      return withoutOutputs(work, FILLED);
+      return withoutOutputs(work, JOB_FILLED_DISK_MESSAGE);
     }
-    const { collectedIn, left } = readMarks(folder);
+    const { collectedIn, left } = readRunMarkers(folder);
     const crashes = collectedIn.length - left;
     if (crashes >= COLLECT_CRASHES_MAX) throw new Error(`the process that reads them crashed ${crashes} times.`);
-    await context.inRoom(async () => mark(folder, `collect.${collectedIn.length + 1}.${machineBoot()}`));
+    await context.inRoom(async () => writeRunMarker(folder, `collect.${collectedIn.length + 1}.${getMachineBootId()}`));
     this.attempts.set(folder, collectedIn.length + 1);
     if (collectedIn.length > 0) undoMoves(folder);
     const toolVersion = await this.versionOf(spec, work, end);
@@ -214,8 +229,8 @@ export class Collector {
   /** Collects the declared outputs and, if the tool succeeded, the discovered datasets. */
   private async collectFiles(
     spec: RunSpec,
-    work: CommandWork,
-    { inRoom, indexer }: Around,
+    work: ToolCommandWorkload,
+    { inRoom, indexer }: OutputCollectionContext,
     assessment: RunAssessment,
   ): Promise<
     Pick<RunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<RunResult, 'state' | 'failure'>>
@@ -228,17 +243,19 @@ export class Collector {
       )?.name;
     const { providedMetadataFile = 'galaxy.json' } = command;
     const unreadable: string[] = [];
-    const provided = await readProvided(spec.folder, providedMetadataFile, byPath, (reason) => unreadable.push(reason));
+    const provided = await readToolProvidedMetadata(spec.folder, providedMetadataFile, byPath, (reason) =>
+      unreadable.push(reason),
+    );
     const hasRules = collections.length > 0 || outputs.some((output) => output.discover !== undefined);
-    const beforeMove = (from: string, to: string) => appendLine(spec.folder, MOVES, [from, to]);
+    const beforeMove = (from: string, to: string) => appendRunStateLine(spec.folder, MOVES, [from, to]);
     const deps = {
       datatypes: work.validates ? validating(this.deps.datatypes) : this.deps.datatypes,
       inRoom,
       beforeMove,
     };
-    let found: Discovered | undefined;
+    let found: DiscoveredOutputs | undefined;
     if (assessment.state === 'ok' && hasRules) {
-      found = await discover(deps, spec.folder, { outputs, collections }, provided);
+      found = await discoverDatasets(deps, spec.folder, { outputs, collections }, provided);
     }
     const decided = outputs.map((output) => withProvidedDatatype(output, provided, found));
     const results: RunOutputResult[] = [];
@@ -260,51 +277,59 @@ export class Collector {
   }
 
   /** Returns which run filled the disk, if this run reported a full disk and the disk is or recently was full. */
-  private async blame({ spec, givenAt }: KeptRun, { stopped }: ToolEnd, { stderr }: Logs): Promise<Filler | undefined> {
-    if (stopped === undefined ? !saysDiskFull(endOfLog(stderr)) : stopped.by !== 'room') return undefined;
-    if (readMarks(spec.folder).stopped === 'filled') return 'itself';
+  private async blame(
+    { spec, givenAt }: SavedRun,
+    { stopped }: ToolExitStatus,
+    { stderr }: Logs,
+  ): Promise<DiskFullCause | undefined> {
+    if (stopped === undefined ? !hasDiskFullMessage(readLogTail(stderr)) : stopped.by !== 'room') return undefined;
+    if (readRunMarkers(spec.folder).stopped === 'filled') return 'itself';
     const isFull = isDiskFull(await this.deps.freeBytes(spec.folder), spec);
-    const filler = isFull || stopped !== undefined ? await fillerOf(spec) : undefined;
+    const filler = isFull || stopped !== undefined ? await findDiskFullCause(spec) : undefined;
     return this.filledAt >= givenAt && (!isFull || filler !== 'itself') ? 'another' : filler;
   }
 
   /** Runs the tool's version command. Skipped for batch jobs, whose machines may have different programs. */
-  private async versionOf(spec: RunSpec, work: CommandWork, end: ToolEnd): Promise<string | undefined> {
+  private async versionOf(spec: RunSpec, work: ToolCommandWorkload, end: ToolExitStatus): Promise<string | undefined> {
     const { folder } = spec;
     const script = work.command.versionScript;
     if (script === undefined || end.stopped !== undefined || spec.batch !== undefined) return undefined;
-    const environment = environmentOf(spec, this.options.path);
+    const environment = buildRunEnvironment(spec, this.options.path);
     return this.versions.of(script, {
       folder,
-      logFolder: stateFolder(folder),
+      logFolder: runStateFolder(folder),
       where: JSON.stringify([work.setUp, work.place?.kind === 'container' ? work.place.image : work.place?.kind]),
-      start: (file) => startOf(spec, work, { script: file, cwd: folder, environment, purpose: 'version' }),
+      start: (file) => prepareLaunchCommand(spec, work, { script: file, cwd: folder, environment, purpose: 'version' }),
     });
   }
 
   private async assess(
     spec: RunSpec,
-    work: CommandWork,
-    { exitCode, signal, stopped }: ToolEnd,
+    work: ToolCommandWorkload,
+    { exitCode, signal, stopped }: ToolExitStatus,
     logs: Logs,
     prevented: string | undefined,
   ): Promise<RunAssessment> {
     if (stopped !== undefined) return { state: 'error', message: stopped.message, failure: stopped.failure };
     // The tool's failure rules do not apply if it never started, or if an input changed while it ran.
-    const problem = prevented ?? (await changedWhileRead(work.links));
+    const problem = prevented ?? (await checkLinkedInputsUnchanged(work.links));
     if (problem !== undefined) return { state: 'error', message: problem, failure: 'unknown_error' };
     const rules = work.command.failureRules;
     const needsText = exitCode !== 0 || rules.some((rule) => rule.when === 'output');
-    const read = (log: RunLog) => (needsText ? wholeLog(log) : '');
-    const assessment = judge(
+    const read = (log: RunLog) => (needsText ? readFullLog(log) : '');
+    const assessment = applyFailureRules(
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,
     );
     if (assessment.state === 'ok') return assessment;
-    if (assessment.message?.includes(OUT_OF_MEMORY)) return { ...assessment, failure: 'memory_limit_reached' };
+    if (assessment.message?.includes(OUT_OF_MEMORY_MESSAGE)) return { ...assessment, failure: 'memory_limit_reached' };
     const isHeld = spec.bounds?.by === 'prlimit' && spec.limits.memoryMbMax !== undefined;
-    if (isHeld && NO_MEMORY.test(endOfLog(logs.stderr))) {
-      return { ...assessment, message: `${assessment.message}\n${OUT_OF_MEMORY}`, failure: 'memory_limit_reached' };
+    if (isHeld && NO_MEMORY.test(readLogTail(logs.stderr))) {
+      return {
+        ...assessment,
+        message: `${assessment.message}\n${OUT_OF_MEMORY_MESSAGE}`,
+        failure: 'memory_limit_reached',
+      };
     }
     return { ...assessment, failure: exitCode === null ? 'unknown_error' : 'tool_detected_failure' };
   }
@@ -318,13 +343,13 @@ function validating(datatypes: Datatypes): Datatypes {
   };
 }
 
-function withoutOutputs({ outputs }: CommandWork, message: string) {
-  const failed = outputs.map((output) => failedOutput(output, message));
+function withoutOutputs({ outputs }: ToolCommandWorkload, message: string) {
+  const failed = outputs.map((output) => failedOutputResult(output, message));
   return { state: 'error' as const, message, failure: 'unknown_error' as const, outputs: failed };
 }
 
 function undoMoves(folder: string): void {
-  for (const [from, to] of readLines(folder, MOVES, z.tuple([z.string(), z.string()])).reverse()) {
+  for (const [from, to] of readRunStateLines(folder, MOVES, z.tuple([z.string(), z.string()])).reverse()) {
     if (!existsSync(from) && lstatSync(to, { throwIfNoEntry: false })?.isFile()) renameSync(to, from);
   }
 }
@@ -338,19 +363,23 @@ function sizeOf(file: string): number {
 }
 
 /** Applies the datatype from `galaxy.json` or from the discovered primary file to an output before it is inspected. */
-function withProvidedDatatype(output: RunOutput, provided: Provided, found: Discovered | undefined): RunOutput {
+function withProvidedDatatype(
+  output: RunOutputSpec,
+  provided: ToolProvidedMetadata,
+  found: DiscoveredOutputs | undefined,
+): RunOutputSpec {
   const primary = found?.primaries.get(output.name);
   const extension = provided.get(output.name)?.extension ?? primary?.extension;
   if (primary === undefined) return extension === undefined ? output : { ...output, extension };
   const { fromWorkDir: _, ...rest } = output;
-  return { ...rest, extension: extension || (isUndecided(output.extension) ? 'auto' : output.extension) };
+  return { ...rest, extension: extension || (isAutoDetectExtension(output.extension) ? 'auto' : output.extension) };
 }
 
 /** Applies the name, info, genome build and metadata that the tool provided for an output. */
 function withProvidedMetadata(
   result: RunOutputResult,
-  provided: Provided,
-  found: Discovered | undefined,
+  provided: ToolProvidedMetadata,
+  found: DiscoveredOutputs | undefined,
 ): RunOutputResult {
   const reported = provided.get(result.name);
   const primary = found?.primaries.get(result.name);

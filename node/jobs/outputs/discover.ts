@@ -5,17 +5,35 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { BoundedPattern, Effort, PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
+import {
+  InvalidPatternError,
+  PatternStepLimitError,
+  StepBudget,
+  StepLimitedRegex,
+} from '../../toolbox/cheetah/pattern.js';
 import type { DiscoverRule } from '../../toolbox/tool.js';
-import { atOnce, type InRoom, isNoRoom } from '../room.js';
-import { type FoundFile, type RunCollection, type RunOutput, type RunOutputResult, runPaths } from '../run-spec.js';
-import { explain, filesFolder, inspectOutput } from './collect.js';
-import { DEPTH_MAX, EXTRA_FILES_MAX, FOUND_MAX } from './found.js';
-import { ANY_OUTPUT, type DescribedFile, type Provided } from './provided-metadata.js';
-import { type BeforeMove, filesIn, isOwnFolder, leadsOutside, staysInside, TakenFiles } from './work-files.js';
+import { type DiskSpaceGuard, isOutOfSpaceError, writeImmediately } from '../disk-space.js';
+import {
+  type DiscoveredFileResult,
+  getRunFolderPaths,
+  type RunCollectionSpec,
+  type RunOutputResult,
+  type RunOutputSpec,
+} from '../run-spec.js';
+import { describeOutputError, extraFilesFolder, inspectOutput } from './collect.js';
+import { DISCOVERED_DATASETS_MAX, DISCOVERED_NESTING_MAX, EXTRA_FILES_MAX } from './found.js';
+import { ANY_OUTPUT_KEY, type ProvidedFileMetadata, type ToolProvidedMetadata } from './provided-metadata.js';
+import {
+  type BeforeMoveHook,
+  isRealSubfolder,
+  isSafeRelativePath,
+  listRunFiles,
+  MovedWorkFiles,
+  resolvesOutsideFolder,
+} from './work-files.js';
 
-export interface Discovered {
-  files: FoundFile[];
+export interface DiscoveredOutputs {
+  files: DiscoveredFileResult[];
   /** Discovered elements, by output collection name. */
   elements: Record<string, { identifiers: string[]; key: string }[]>;
   /** Outputs whose primary file was replaced by the first discovered file, with that file's details. */
@@ -23,14 +41,14 @@ export interface Discovered {
   /** Messages for the job's owner about files that were skipped. */
   notes: string[];
   /** Files already moved out of the working folder, which `from_work_dir` outputs may also refer to. */
-  taken: TakenFiles;
+  taken: MovedWorkFiles;
 }
 
 interface Primary {
   extension: string;
   name: string | undefined;
   genomeBuild: string | undefined;
-  said?: DescribedFile | undefined;
+  said?: ProvidedFileMetadata | undefined;
   /** Extra files that the tool declared for the dataset. */
   extra?: ExtraFiles;
 }
@@ -41,7 +59,7 @@ interface Match {
   path: string;
   groups: Record<string, string | undefined>;
   /** The tool's description of this file in `galaxy.json`. */
-  said?: DescribedFile | undefined;
+  said?: ProvidedFileMetadata | undefined;
 }
 
 /** Maximum length of a discovered name, which is displayed and used in URLs and file names. */
@@ -52,12 +70,12 @@ const NAME_STEPS_MAX = 50_000;
 /** Maximum number of pattern matching steps for a whole run, which takes a few seconds. */
 const STEPS_MAX = 10_000_000;
 
-export async function discover(
-  deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
+export async function discoverDatasets(
+  deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
   folder: string,
-  work: { outputs: readonly RunOutput[]; collections: readonly RunCollection[] },
-  provided: Provided,
-): Promise<Discovered> {
+  work: { outputs: readonly RunOutputSpec[]; collections: readonly RunCollectionSpec[] },
+  provided: ToolProvidedMetadata,
+): Promise<DiscoveredOutputs> {
   const finder = new DatasetFinder(deps, folder, provided);
   await finder.open();
   for (const output of work.outputs) await finder.data(output);
@@ -66,35 +84,35 @@ export async function discover(
 }
 
 class DatasetFinder {
-  readonly result: Discovered;
+  readonly result: DiscoveredOutputs;
   private readonly keys = new Set<string>();
   /** Cached folder listings, as of the end of the run. */
   private readonly listings = new Map<string, string[]>();
-  private readonly effort = new Effort(STEPS_MAX);
+  private readonly effort = new StepBudget(STEPS_MAX);
   private count = 0;
   private extraCount = 0;
 
   constructor(
-    private readonly deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
+    private readonly deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
     private readonly folder: string,
-    private readonly provided: Provided,
+    private readonly provided: ToolProvidedMetadata,
   ) {
-    const taken = new TakenFiles(folder, deps.inRoom, deps.beforeMove);
+    const taken = new MovedWorkFiles(folder, deps.inRoom, deps.beforeMove);
     this.result = { files: [], elements: {}, primaries: new Map(), notes: [], taken };
   }
 
   /** Creates the folder for discovered files. This happens after the run, so the tool cannot replace it with a link. */
   async open(): Promise<void> {
-    const { outputs, found } = runPaths(this.folder);
-    if (!(await isOwnFolder(this.folder, outputs))) {
+    const { outputs, found } = getRunFolderPaths(this.folder);
+    if (!(await isRealSubfolder(this.folder, outputs))) {
       throw new Error('The tool replaced its output folder, so no outputs were collected.');
     }
     await rm(found, { recursive: true, force: true });
-    const { inRoom = atOnce } = this.deps;
+    const { inRoom = writeImmediately } = this.deps;
     await inRoom(() => mkdir(found, { mode: 0o700 }));
   }
 
-  async data(output: RunOutput): Promise<void> {
+  async data(output: RunOutputSpec): Promise<void> {
     let hasPrimary = false;
     const own = new Set<string>();
     for (const rule of output.discover ?? []) {
@@ -126,9 +144,9 @@ class DatasetFinder {
     }
   }
 
-  async collection(collection: RunCollection): Promise<void> {
+  async collection(collection: RunCollectionSpec): Promise<void> {
     const depth = collection.collectionType.split(':').length;
-    const elements: Discovered['elements'][string] = [];
+    const elements: DiscoveredOutputs['elements'][string] = [];
     this.result.elements[collection.name] = elements;
     const seen = new Set<string>();
     const own = new Set<string>();
@@ -138,7 +156,7 @@ class DatasetFinder {
         own.add(match.path);
         const identifiers = identifiersOf(match).map((one) => one.slice(0, NAME_MAX));
         const shown = match.path;
-        if (identifiers.length !== depth || depth > DEPTH_MAX || identifiers.some((one) => one === '')) {
+        if (identifiers.length !== depth || depth > DISCOVERED_NESTING_MAX || identifiers.some((one) => one === '')) {
           this.note(
             `${shown} was skipped: its identifiers do not fit ${collection.name}, which is a ${collection.collectionType}.`,
           );
@@ -168,8 +186,8 @@ class DatasetFinder {
     wanted: string,
     details: { name: string; extension: string; visible: boolean; genomeBuild: string | undefined },
   ): Promise<string | undefined> {
-    if (this.result.files.length >= FOUND_MAX) {
-      this.note(`The tool produced more than ${FOUND_MAX} datasets; the rest were skipped.`);
+    if (this.result.files.length >= DISCOVERED_DATASETS_MAX) {
+      this.note(`The tool produced more than ${DISCOVERED_DATASETS_MAX} datasets; the rest were skipped.`);
       return undefined;
     }
     const file = this.nextFile();
@@ -206,7 +224,7 @@ class DatasetFinder {
   private nextFile(): string {
     const number = this.count;
     this.count += 1;
-    return join(runPaths(this.folder).found, String(number));
+    return join(getRunFolderPaths(this.folder).found, String(number));
   }
 
   /** Moves the extra files that the tool declared for a dataset to the extra files folder of `file`. */
@@ -214,13 +232,13 @@ class DatasetFinder {
     const directory = said?.extraFiles === undefined ? undefined : this.insideWorking(said.extraFiles);
     if (directory === undefined) return [];
     const extra: ExtraFiles = [];
-    const root = join(runPaths(this.folder).working, directory);
+    const root = join(getRunFolderPaths(this.folder).working, directory);
     for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
       if (this.extraCount >= EXTRA_FILES_MAX) {
         this.note(`The tool produced more than ${EXTRA_FILES_MAX} extra files; the rest were skipped.`);
         break;
       }
-      const target = join(filesFolder(file), path);
+      const target = join(extraFilesFolder(file), path);
       if (!(await this.take({ path: `${directory}/${path}`, groups: {} }, target))) continue;
       this.extraCount += 1;
       extra.push({ path, file: target });
@@ -246,16 +264,16 @@ class DatasetFinder {
     try {
       return await this.result.taken.take(match.path, file);
     } catch (error) {
-      if (isNoRoom(error)) throw error;
-      this.note(explain(error));
+      if (isOutOfSpaceError(error)) throw error;
+      this.note(describeOutputError(error));
       return false;
     }
   }
 
   private async matches(rule: DiscoverRule, output: string, datasetId: string): Promise<Match[]> {
-    if (!staysInside(rule.directory)) return [];
+    if (!isSafeRelativePath(rule.directory)) return [];
     if (rule.fromProvidedMetadata) {
-      const files = (this.provided.get(output) ?? this.provided.get(ANY_OUTPUT))?.files ?? [];
+      const files = (this.provided.get(output) ?? this.provided.get(ANY_OUTPUT_KEY))?.files ?? [];
       return files.flatMap(({ filename, groups }) => {
         const path = this.insideWorking(filename);
         return path === undefined ? [] : [{ ...this.match(path, groups, output), groups }];
@@ -263,7 +281,7 @@ class DatasetFinder {
     }
     const pattern = this.patternOf(rule.pattern.replaceAll('DATASET_ID', datasetId));
     if (pattern === undefined) return [];
-    const root = join(runPaths(this.folder).working, rule.directory);
+    const root = join(getRunFolderPaths(this.folder).working, rule.directory);
     const found: Match[] = [];
     for (const relative of await this.listing(root, rule)) {
       const name = rule.matchRelativePath ? relative : (relative.split('/').at(-1) ?? '');
@@ -275,27 +293,27 @@ class DatasetFinder {
   }
 
   private match(path: string, groups: Match['groups'], output: string): Match {
-    const all = [this.provided.get(output)?.described, this.provided.get(ANY_OUTPUT)?.described];
+    const all = [this.provided.get(output)?.described, this.provided.get(ANY_OUTPUT_KEY)?.described];
     const names = [path, path.split('/').at(-1) ?? ''];
     const details = all.flatMap((described) => names.flatMap((name) => described?.get(name) ?? []))[0];
     return details === undefined ? { path, groups } : { path, groups: { ...groups, ...details.groups }, said: details };
   }
 
-  private patternOf(source: string): BoundedPattern | undefined {
+  private patternOf(source: string): StepLimitedRegex | undefined {
     try {
-      return new BoundedPattern(source);
+      return new StepLimitedRegex(source);
     } catch (error) {
-      if (!(error instanceof PatternRefused)) throw error;
+      if (!(error instanceof InvalidPatternError)) throw error;
       this.note(`The pattern ${source} could not be used to discover datasets: ${error.message}.`);
       return undefined;
     }
   }
 
-  private groupsIn(name: string, pattern: BoundedPattern, path: string): Match['groups'] | undefined {
+  private groupsIn(name: string, pattern: StepLimitedRegex, path: string): Match['groups'] | undefined {
     try {
-      return pattern.match(name, new Effort(NAME_STEPS_MAX, this.effort));
+      return pattern.match(name, new StepBudget(NAME_STEPS_MAX, this.effort));
     } catch (error) {
-      if (!(error instanceof PatternExhausted)) throw error;
+      if (!(error instanceof PatternStepLimitError)) throw error;
       this.note(`${path} was skipped: matching it against the pattern ${pattern.source} takes too long.`);
       return undefined;
     }
@@ -312,20 +330,20 @@ class DatasetFinder {
   }
 
   private async filesBelow(root: string, options: { recurse: boolean; shown: string }): Promise<string[]> {
-    if (await leadsOutside(this.folder, root)) {
+    if (await resolvesOutsideFolder(this.folder, root)) {
       this.note(`${options.shown} was skipped: it links to a location outside the job's folder.`);
       return [];
     }
-    const { paths, notes } = await filesIn(root, options);
+    const { paths, notes } = await listRunFiles(root, options);
     for (const sentence of notes) this.note(sentence);
     return paths;
   }
 
   /** Converts a relative or absolute file name to a path relative to the working folder. Undefined if it is outside. */
   private insideWorking(filename: string): string | undefined {
-    const working = `${runPaths(this.folder).working}/`;
+    const working = `${getRunFolderPaths(this.folder).working}/`;
     const relative = filename.startsWith(working) ? filename.slice(working.length) : filename;
-    if (staysInside(relative)) return relative;
+    if (isSafeRelativePath(relative)) return relative;
     this.note(`${filename} was skipped: it is outside the working folder.`);
     return undefined;
   }
@@ -349,7 +367,7 @@ function genomeBuildOf({ groups }: Match, rule: DiscoverRule): string | undefine
  */
 function identifiersOf({ groups, path }: Match): string[] {
   const identifiers: string[] = [];
-  for (let level = 0; level < DEPTH_MAX; level++) {
+  for (let level = 0; level < DISCOVERED_NESTING_MAX; level++) {
     const one = groups[`identifier_${level}`];
     if (one === undefined) break;
     identifiers.push(one);

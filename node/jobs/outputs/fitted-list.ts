@@ -3,14 +3,14 @@
  * limit. Peeks are dropped first, then datatype metadata, which can be recomputed from the content.
  */
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
-import { FILES_INLINE_BYTES } from '../../data/datasets/content-files.js';
-import { jsonBytes } from '../../data/datasets/outcome-size.js';
-import { type FoundDataset, type FoundList, LIST_BYTES_MAX } from './found.js';
+import { INLINE_FILE_LIST_BYTES_MAX } from '../../data/datasets/content-files.js';
+import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import { DISCOVERED_LIST_BYTES_MAX, type DiscoveredDataset, type DiscoveredOutputList } from './found.js';
 
 /** Maximum size of a dataset's description. The rest of a log entry is reserved for its files and ids. */
-const DESCRIPTION_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - FILES_INLINE_BYTES - 4 * 1024;
+const DESCRIPTION_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - INLINE_FILE_LIST_BYTES_MAX - 4 * 1024;
 
-type Step = (dataset: FoundDataset) => FoundDataset;
+type Step = (dataset: DiscoveredDataset) => DiscoveredDataset;
 
 const STEPS: readonly Step[] = [
   ({ content, ...dataset }) => ({ ...dataset, content: { ...content, peek: '' } }),
@@ -18,7 +18,10 @@ const STEPS: readonly Step[] = [
 ];
 
 /** Trims the list to `bytesMax`. Throws a user-facing error if it is too large even without peeks and metadata. */
-export function fittedList(list: FoundList, bytesMax = LIST_BYTES_MAX): FoundList {
+export function trimDiscoveredList(
+  list: DiscoveredOutputList,
+  bytesMax = DISCOVERED_LIST_BYTES_MAX,
+): DiscoveredOutputList {
   let fitting = { ...list, datasets: list.datasets.map(trimDataset) };
   for (const step of STEPS) {
     if (listBytes(fitting) <= bytesMax) return fitting;
@@ -29,17 +32,20 @@ export function fittedList(list: FoundList, bytesMax = LIST_BYTES_MAX): FoundLis
   throw new Error(`the list of the tool's output files is too large (${bytes} bytes; the limit is ${bytesMax})`);
 }
 
-function trimDataset(dataset: FoundDataset): FoundDataset {
+function trimDataset(dataset: DiscoveredDataset): DiscoveredDataset {
   let fitting = dataset;
   for (const step of STEPS) {
     const { key: _, content, ...rest } = fitting;
-    if (jsonBytes({ ...rest, content: { ...content, files: [] } }) <= DESCRIPTION_BYTES_MAX) return fitting;
+    if (getJsonByteLength({ ...rest, content: { ...content, files: [] } }) <= DESCRIPTION_BYTES_MAX) return fitting;
     fitting = step(fitting);
   }
   return fitting;
 }
 
 /** Measures the list's JSON size one dataset at a time, since the whole text may be far above the limit. */
-function listBytes({ datasets, ...rest }: FoundList): number {
-  return datasets.reduce((bytes, dataset) => bytes + jsonBytes(dataset) + 1, jsonBytes({ ...rest, datasets: [] }));
+function listBytes({ datasets, ...rest }: DiscoveredOutputList): number {
+  return datasets.reduce(
+    (bytes, dataset) => bytes + getJsonByteLength(dataset) + 1,
+    getJsonByteLength({ ...rest, datasets: [] }),
+  );
 }

@@ -11,33 +11,38 @@
  */
 
 import { z } from 'zod';
-import { content, contentFile, draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import {
+  contentFileSchema,
+  createDraftEntry,
+  datasetContentSchema,
+  type JobOutcome,
+} from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { hidOf } from '../../../protocol/account/records.js';
+import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { levelDrafts, levelFrom } from '../../data/collections/collection-drafts.js';
-import { fileDrafts, withFileDrafts } from '../../data/datasets/content-files.js';
-import { uuidOf } from '../../formats/uuid.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { buildElementTree, buildElementTreeDrafts } from '../../data/collections/collection-drafts.js';
+import { buildFileListDrafts, splitLongFileLists } from '../../data/datasets/content-files.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
 import { inputNameTags } from '../submit/name-tags.js';
 
 /** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
-export const FOUND_MAX = 10_000;
+export const DISCOVERED_DATASETS_MAX = 10_000;
 /** Maximum number of extra files across all outputs of one job. */
 export const EXTRA_FILES_MAX = 10_000;
 /** Maximum number of files in one dataset: its extra files, its primary file and its index. */
 const FILES_MAX = EXTRA_FILES_MAX + 2;
 /** Maximum size of the list of discovered outputs, including dataset descriptions. */
-export const LIST_BYTES_MAX = 64 * 2 ** 20;
+export const DISCOVERED_LIST_BYTES_MAX = 64 * 2 ** 20;
 /** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */
-export const DEPTH_MAX = 4;
+export const DISCOVERED_NESTING_MAX = 4;
 
 const key = z.string().min(1).max(4096);
 
-export const foundDataset = z.object({
+export const discoveredDatasetSchema = z.object({
   /** Identifies the dataset within its job, in the form `output/designation`. */
   key,
   name: z.string().max(1024),
@@ -47,32 +52,32 @@ export const foundDataset = z.object({
   /** The dataset's own tags, in addition to those inherited from the job's inputs. */
   tags: z.array(z.string().max(255)).max(200).optional(),
   /** The dataset's content. Files that do not fit in one log entry are written as separate entries. */
-  content: content.extend({ files: z.array(contentFile).max(FILES_MAX) }),
+  content: datasetContentSchema.extend({ files: z.array(contentFileSchema).max(FILES_MAX) }),
 });
 
-export const foundElement = z.object({
+export const discoveredElementSchema = z.object({
   /** Element identifiers from the outermost list to the innermost. */
-  identifiers: z.array(z.string().max(1024)).min(1).max(DEPTH_MAX),
+  identifiers: z.array(z.string().max(1024)).min(1).max(DISCOVERED_NESTING_MAX),
   /** The key of the dataset in the same list. */
   key,
 });
 
-export const foundList = z.object({
+export const discoveredListSchema = z.object({
   version: z.literal(1),
-  datasets: z.array(foundDataset).max(FOUND_MAX),
+  datasets: z.array(discoveredDatasetSchema).max(DISCOVERED_DATASETS_MAX),
   /** Collection elements, by output name. */
-  collections: z.record(z.string(), z.array(foundElement).max(FOUND_MAX)),
+  collections: z.record(z.string(), z.array(discoveredElementSchema).max(DISCOVERED_DATASETS_MAX)),
   /** Extra files of the declared outputs, by output name. */
-  files: z.record(z.string(), z.array(contentFile).max(EXTRA_FILES_MAX)),
+  files: z.record(z.string(), z.array(contentFileSchema).max(EXTRA_FILES_MAX)),
   /** Dataset names and genome builds that the tool provided, by output name. */
   said: z.record(z.string(), z.object({ name: z.string().max(255), genomeBuild: z.string().max(255) }).partial()),
 });
 
-export type FoundDataset = z.output<typeof foundDataset>;
-export type FoundElement = z.output<typeof foundElement>;
-export type FoundList = z.output<typeof foundList>;
+export type DiscoveredDataset = z.output<typeof discoveredDatasetSchema>;
+export type DiscoveredElement = z.output<typeof discoveredElementSchema>;
+export type DiscoveredOutputList = z.output<typeof discoveredListSchema>;
 
-export function isNothing(list: FoundList): boolean {
+export function isDiscoveredListEmpty(list: DiscoveredOutputList): boolean {
   const { datasets, collections, files, said } = list;
   return datasets.length === 0 && [collections, files, said].every((one) => Object.keys(one).length === 0);
 }
@@ -81,17 +86,18 @@ export function isNothing(list: FoundList): boolean {
  * Reads an outcome's list of discovered outputs, if it has one. The blob must be local.
  * @throws `jobs/bad-outcome`
  */
-export async function readFound(
+export async function readDiscoveredList(
   blobs: Pick<BlobStore, 'read'>,
   outcome: Pick<JobOutcome, 'found'>,
-): Promise<FoundList | undefined> {
+): Promise<DiscoveredOutputList | undefined> {
   if (outcome.found === undefined) return undefined;
-  if (outcome.found.size > LIST_BYTES_MAX) throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
+  if (outcome.found.size > DISCOVERED_LIST_BYTES_MAX)
+    throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of blobs.read(outcome.found.blob)) {
     length += chunk.length;
-    if (length > LIST_BYTES_MAX) throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
+    if (length > DISCOVERED_LIST_BYTES_MAX) throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
     chunks.push(chunk);
   }
   let read: unknown;
@@ -100,53 +106,58 @@ export async function readFound(
   } catch {
     throw jobErrors('bad-outcome', { reason: 'its list of files is not valid JSON' });
   }
-  const { data, problem } = check(foundList, read);
-  if (problem !== undefined) throw jobErrors('bad-outcome', { reason: sentenceOf(problem, 'its list of files') });
+  const { data, problem } = validateWithSchema(discoveredListSchema, read);
+  if (problem !== undefined)
+    throw jobErrors('bad-outcome', { reason: formatSchemaProblem(problem, 'its list of files') });
   return data;
 }
 
 /**
  * Returns the ids of all blobs in the list.
- * @deprecated Use `filesOfFound`.
+ * @deprecated Use `listDiscoveredFiles`.
  */
-export function blobsOfFound(list: FoundList | undefined): string[] {
-  return filesOfFound(list).map(({ blob }) => blob);
+export function listDiscoveredBlobIds(list: DiscoveredOutputList | undefined): string[] {
+  return listDiscoveredFiles(list).map(({ blob }) => blob);
 }
 
 /** Returns all blobs that a list of discovered outputs refers to, with their sizes. */
-export function filesOfFound(list: FoundList | undefined): { blob: string; size: number }[] {
+export function listDiscoveredFiles(list: DiscoveredOutputList | undefined): { blob: string; size: number }[] {
   if (list === undefined) return [];
   const contents = list.datasets.flatMap((dataset) => dataset.content.files);
   return [...contents, ...Object.values(list.files).flat()];
 }
 
-export function foundId(job: string, datasetKey: string): string {
-  return derivedId(job, foundName(datasetKey));
+export function discoveredDatasetId(job: string, datasetKey: string): string {
+  return deriveEntityId(job, discoveredDatasetIdSeed(datasetKey));
 }
 
 /** Returns the name from which a discovered dataset's id is derived. It is unique among the job's outputs. */
-export function foundName(datasetKey: string): string {
+export function discoveredDatasetIdSeed(datasetKey: string): string {
   return `found/${datasetKey}`;
 }
 
 /** Builds the log entries that create an outcome's discovered datasets and collection elements. */
-export function foundDrafts(view: AccountView, outcome: JobOutcome, list: FoundList | undefined): Draft[] {
+export function buildDiscoveredEntries(
+  view: AccountView,
+  outcome: JobOutcome,
+  list: DiscoveredOutputList | undefined,
+): DraftEntry[] {
   const job = view.get('job', outcome.id);
   if (job === undefined || list === undefined) return [];
   const made = { epoch: outcome.epoch, attempt: outcome.attempt };
-  const drafts: Draft[] = [];
+  const drafts: DraftEntry[] = [];
   const tags = inputNameTags(view, job);
   let hid = view.nextHid(job.history);
   for (const found of list.datasets) {
-    const id = foundId(job.id, found.key);
+    const id = discoveredDatasetId(job.id, found.key);
     const known = view.get('dataset', id);
     // If an earlier outcome created the dataset, preserve the user's edits and replace only the content.
     const attributes = known ?? { name: found.name, extension: found.extension, visible: found.visible };
-    const created = draftOf('dataset.created', {
+    const created = createDraftEntry('dataset.created', {
       id,
       history: job.history,
       hid: known ? known.hid : hid++,
-      uuid: uuidOf(id),
+      uuid: deriveDatasetUuid(id),
       createdAt: known?.createdAt ?? outcome.endedAt,
       job: job.id,
       name: attributes.name,
@@ -157,16 +168,16 @@ export function foundDrafts(view: AccountView, outcome: JobOutcome, list: FoundL
       content: found.content,
       made,
     });
-    drafts.push(...withFileDrafts([created]));
+    drafts.push(...splitLongFileLists([created]));
   }
   for (const [output, files] of Object.entries(list.files)) {
     const id = job.outputs[output];
-    if (id !== undefined) drafts.push(...fileDrafts(id, files, made));
+    if (id !== undefined) drafts.push(...buildFileListDrafts(id, files, made));
   }
   for (const [output, attributes] of Object.entries(list.said)) {
     const id = job.outputs[output];
     if (id !== undefined && Object.keys(attributes).length > 0) {
-      drafts.push(draftOf('dataset.updated', { id, ...attributes }));
+      drafts.push(createDraftEntry('dataset.updated', { id, ...attributes }));
     }
   }
   for (const [output, elements] of Object.entries(list.collections)) {
@@ -184,20 +195,24 @@ function collectionDrafts(
   view: AccountView,
   job: JobRecord,
   id: string,
-  elements: readonly FoundElement[],
+  elements: readonly DiscoveredElement[],
   outcome: JobOutcome,
-): Draft[] {
+): DraftEntry[] {
   const record = view.get('collection', id);
-  const root = levelFrom(
-    elements.map((one) => ({ identifiers: one.identifiers, kind: 'dataset', id: foundId(job.id, one.key) })),
+  const root = buildElementTree(
+    elements.map((one) => ({
+      identifiers: one.identifiers,
+      kind: 'dataset',
+      id: discoveredDatasetId(job.id, one.key),
+    })),
   );
   const made = { epoch: outcome.epoch, attempt: outcome.attempt };
   const base = {
     history: job.history,
-    hid: record ? hidOf(record) : 1,
+    hid: record ? getHistoryItemNumber(record) : 1,
     createdAt: outcome.endedAt,
     job: job.id,
     collectionType: record?.collectionType ?? 'list',
   };
-  return levelDrafts(id, root, base, made);
+  return buildElementTreeDrafts(id, root, base, made);
 }

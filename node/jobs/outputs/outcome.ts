@@ -1,10 +1,10 @@
 /** Builds `job.outcome`, the log entry that finishes a job, and trims it to the entry size limit. */
-import type { Content, ContentFile, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
+import type { ContentFile, DatasetContent, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { clip, fitOutcome, jsonBytes } from '../../data/datasets/outcome-size.js';
+import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
 import type { RunResult } from '../run-spec.js';
-import { isUndecided } from './collect.js';
+import { isAutoDetectExtension } from './collect.js';
 
 const LOG_CHARS_MAX = 8192;
 /** Space reserved in an outcome for everything except the outputs: ids, times and a message. */
@@ -18,7 +18,7 @@ export interface OutcomeBase {
   endedAt: number;
 }
 
-export interface AdoptedOutput {
+export interface StoredOutput {
   /** The output's blob, or undefined for a linked file. */
   blob?: string;
   linked?: LinkedFile;
@@ -27,7 +27,7 @@ export interface AdoptedOutput {
   more?: ContentFile[];
 }
 
-export interface RunFacts {
+export interface RunOutcomeDetails {
   commandLine: string;
   cores: number;
   memoryMb: number;
@@ -35,7 +35,7 @@ export interface RunFacts {
   programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
   /** The outputs that were moved into the blob store, by output name. */
-  adopted: ReadonlyMap<string, AdoptedOutput>;
+  adopted: ReadonlyMap<string, StoredOutput>;
   stdoutBlob: string | undefined;
   stderrBlob: string | undefined;
   /** Original names of uploads, by output name. */
@@ -51,35 +51,39 @@ export interface RunFacts {
 }
 
 /** Final state of a job without a run result. `unable` means that this node lacks something that the job needs. */
-export type EndWithout = 'deleted' | 'error' | 'unable';
+export type JobEndWithoutResult = 'deleted' | 'error' | 'unable';
 
 /** Builds the outcome of a job that finished without producing its outputs. */
-export function withoutRun(
+export function buildOutcomeWithoutRun(
   view: AccountView,
   job: JobRecord,
   { id, epoch, attempt, executor, endedAt }: OutcomeBase,
-  end: EndWithout,
+  end: JobEndWithoutResult,
   message: string,
 ): JobOutcome {
-  const outputs: Record<string, Content> = {};
+  const outputs: Record<string, DatasetContent> = {};
   for (const [name, id] of Object.entries(job.outputs)) {
     const declared = view.get('dataset', id)?.extension ?? 'data';
     outputs[name] = {
       state: end === 'deleted' ? 'discarded' : 'error',
-      extension: isUndecided(declared) ? 'data' : declared,
+      extension: isAutoDetectExtension(declared) ? 'data' : declared,
       files: [],
       size: 0,
       peek: '',
       blurb: '',
-      info: clip(message, 4096),
+      info: clipText(message, 4096),
       metadata: {},
     };
   }
-  return fitOutcome({
-    ...{ id, epoch, attempt, executor, endedAt },
+  return shrinkOutcomeToFit({
+    id,
+    epoch,
+    attempt,
+    executor,
+    endedAt,
     ...(end === 'unable' ? { epoch: 0, unable: true, state: 'error' } : { state: end }),
     exitCode: null,
-    message: clip(message, 4096),
+    message: clipText(message, 4096),
     commandLine: '',
     stdout: '',
     stderr: '',
@@ -88,9 +92,9 @@ export function withoutRun(
   });
 }
 
-export function fromRun(base: OutcomeBase, result: RunResult, details: RunFacts): JobOutcome {
+export function buildOutcomeFromRun(base: OutcomeBase, result: RunResult, details: RunOutcomeDetails): JobOutcome {
   const isError = result.state !== 'ok';
-  const outputs: Record<string, Content> = {};
+  const outputs: Record<string, DatasetContent> = {};
   for (const output of result.outputs) {
     const adopted = details.adopted.get(output.name);
     const createdFrom = details.createdFrom.get(output.name) ?? output.createdFrom;
@@ -98,15 +102,15 @@ export function fromRun(base: OutcomeBase, result: RunResult, details: RunFacts)
       // Each uploaded file has its own state, regardless of whether the others failed.
       state: isError && !details.createdFrom.has(output.name) ? 'error' : output.state,
       extension: output.extension,
-      ...(adopted ? heldIn(adopted) : { files: [], size: 0 }),
+      ...(adopted ? toContentFiles(adopted) : { files: [], size: 0 }),
       ...(output.origin ? { origin: output.origin } : {}),
       ...(output.validation ? { validation: output.validation } : {}),
       ...(output.deferred ? { deferred: output.deferred } : {}),
-      peek: clip(output.peek, 8192),
-      blurb: clip(output.blurb, 1024),
-      info: clip(infoOf(output, result, details), 4096),
+      peek: clipText(output.peek, 8192),
+      blurb: clipText(output.blurb, 1024),
+      info: clipText(infoOf(output, result, details), 4096),
       metadata: output.metadata,
-      ...(createdFrom === undefined ? {} : { createdFrom: clip(createdFrom, 1024) }),
+      ...(createdFrom === undefined ? {} : { createdFrom: clipText(createdFrom, 1024) }),
     };
   }
   const metrics: JsonObject = {
@@ -115,20 +119,20 @@ export function fromRun(base: OutcomeBase, result: RunResult, details: RunFacts)
     start_epoch: Math.floor(result.startedAt / 1000),
     end_epoch: Math.floor(result.endedAt / 1000),
     runtime_seconds: Math.max(0, result.endedAt - result.startedAt) / 1000,
-    ...(details.node === undefined ? {} : { node: clip(details.node, 255) }),
-    ...(details.environment === undefined ? {} : { environment: clip(details.environment, 255) }),
+    ...(details.node === undefined ? {} : { node: clipText(details.node, 255) }),
+    ...(details.environment === undefined ? {} : { environment: clipText(details.environment, 255) }),
     ...(details.runner === undefined ? {} : { runner: details.runner }),
     ...(result.externalId === undefined ? {} : { external_id: result.externalId }),
   };
-  return fitOutcome({
+  return shrinkOutcomeToFit({
     ...base,
     state: isError ? 'error' : 'ok',
     exitCode: result.exitCode,
-    ...(result.message ? { message: clip(result.message, 4096) } : {}),
+    ...(result.message ? { message: clipText(result.message, 4096) } : {}),
     ...logsOf(result, details),
     endedAt: result.endedAt,
     outputs,
-    ...(result.toolVersion ? { toolVersion: clip(result.toolVersion, 1024) } : {}),
+    ...(result.toolVersion ? { toolVersion: clipText(result.toolVersion, 1024) } : {}),
     ...(details.found === undefined ? {} : { found: details.found }),
     inputBlobs: details.inputBlobs,
     ...(details.programs && { programs: details.programs }),
@@ -138,49 +142,59 @@ export function fromRun(base: OutcomeBase, result: RunResult, details: RunFacts)
 }
 
 /** The logs, exit code and start time of a run, which exist even if it failed. */
-export type Said = Pick<RunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
+export type RunLogsAndExit = Pick<RunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
 
-type LogDetails = Pick<RunFacts, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
+type LogDetails = Pick<RunOutcomeDetails, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
 
 /** Adds a run's logs and exit code to an outcome that has no outputs. */
-export function withLogs(outcome: JobOutcome, result: Said, details: LogDetails): JobOutcome {
-  return fitOutcome({ ...outcome, exitCode: result.exitCode, ...logsOf(result, details) });
+export function addLogsToOutcome(outcome: JobOutcome, result: RunLogsAndExit, details: LogDetails): JobOutcome {
+  return shrinkOutcomeToFit({ ...outcome, exitCode: result.exitCode, ...logsOf(result, details) });
 }
 
-function logsOf(result: Said, details: LogDetails) {
+function logsOf(result: RunLogsAndExit, details: LogDetails) {
   return {
-    commandLine: clip(details.commandLine, 16_384),
-    stdout: clip(result.stdout.head, LOG_CHARS_MAX),
-    stderr: clip(result.stderr.head, LOG_CHARS_MAX),
+    commandLine: clipText(details.commandLine, 16_384),
+    stdout: clipText(result.stdout.head, LOG_CHARS_MAX),
+    stderr: clipText(result.stderr.head, LOG_CHARS_MAX),
     ...(details.stdoutBlob === undefined ? {} : { stdoutBlob: details.stdoutBlob }),
     ...(details.stderrBlob === undefined ? {} : { stderrBlob: details.stderrBlob }),
     startedAt: result.startedAt,
   };
 }
 
-export function heldIn({ blob, linked, size, more = [] }: AdoptedOutput): Pick<Content, 'files' | 'linked' | 'size'> {
+export function toContentFiles({
+  blob,
+  linked,
+  size,
+  more = [],
+}: StoredOutput): Pick<DatasetContent, 'files' | 'linked' | 'size'> {
   const primary: ContentFile[] = blob === undefined ? [] : [{ role: 'primary', path: '', blob, size }];
   return { files: [...primary, ...more], ...(linked ? { linked } : {}), size };
 }
 
 /** Returns the size of a fully trimmed outcome, which lists only the primary file of each output. */
-export function leastOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
+export function minimumOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
   return outputs.reduce(
-    (bytes, { name, extension }) => bytes + jsonBytes([name, extension]) + LEAST_OUTPUT_BYTES,
+    (bytes, { name, extension }) => bytes + getJsonByteLength([name, extension]) + LEAST_OUTPUT_BYTES,
     REST_BYTES,
   );
 }
 
 const LEAST_OUTPUT_BYTES =
-  jsonBytes({
-    ...heldIn({ blob: '0'.repeat(64), size: 10 ** 12 }),
-    ...{ state: 'failed_metadata', peek: '', blurb: '', info: '', metadata: {}, extension: '' },
+  getJsonByteLength({
+    ...toContentFiles({ blob: '0'.repeat(64), size: 10 ** 12 }),
+    state: 'failed_metadata',
+    peek: '',
+    blurb: '',
+    info: '',
+    metadata: {},
+    extension: '',
   }) -
-  jsonBytes('') -
+  getJsonByteLength('') -
   1;
 
 /** Returns an output's info text. An uploaded file does not inherit the errors of other files in the upload. */
-function infoOf(output: RunResult['outputs'][number], result: RunResult, { createdFrom }: RunFacts): string {
+function infoOf(output: RunResult['outputs'][number], result: RunResult, { createdFrom }: RunOutcomeDetails): string {
   const hasOwn = createdFrom.has(output.name) && (output.state !== 'error' || output.info !== '');
   if (result.state !== 'ok' && !hasOwn) return failureInfo(result);
   return output.info || result.stdout.head.slice(0, 255);

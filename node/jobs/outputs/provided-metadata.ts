@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
-import { runPaths } from '../run-spec.js';
-import { notThere, plainFile, staysInside } from './work-files.js';
+import { getRunFolderPaths } from '../run-spec.js';
+import { ignoreMissingPathError, isSafeRelativePath, resolveSafeRunFile } from './work-files.js';
 
-export interface ProvidedFile {
+export interface ToolProvidedFile {
   filename: string;
   /**
    * The file's `name`, `ext`, `dbkey`, `designation`, `visible` and `identifier_N`, like a discovery pattern's groups.
@@ -19,21 +19,21 @@ export interface ProvidedFile {
   groups: Record<string, string>;
 }
 
-export interface ProvidedOutput {
+export interface ProvidedOutputMetadata {
   name: string | undefined;
   extension: string | undefined;
   genomeBuild: string | undefined;
   info: string | undefined;
   metadata: JsonObject;
   /** Files for an output whose wrapper says `from_provided_metadata`. */
-  files: ProvidedFile[];
+  files: ToolProvidedFile[];
   /** Descriptions of files that a discovery pattern may match, by file name. */
-  described?: Map<string, DescribedFile>;
+  described?: Map<string, ProvidedFileMetadata>;
   /** The output's original file name. */
   createdFrom?: string | undefined;
 }
 
-export interface DescribedFile {
+export interface ProvidedFileMetadata {
   groups: Record<string, string>;
   info: string | undefined;
   metadata: JsonObject;
@@ -42,10 +42,10 @@ export interface DescribedFile {
   createdFrom: string | undefined;
 }
 
-export type Provided = ReadonlyMap<string, ProvidedOutput>;
+export type ToolProvidedMetadata = ReadonlyMap<string, ProvidedOutputMetadata>;
 
 /** Key for `galaxy.json` lines that do not refer to a particular output. */
-export const ANY_OUTPUT = '';
+export const ANY_OUTPUT_KEY = '';
 
 const BYTES_MAX = 16 * 2 ** 20;
 const FILES_MAX = 20_000;
@@ -54,18 +54,19 @@ const DEPTH_MAX = 4;
 const TEXT_MAX = 1024;
 
 /** Reads `galaxy.json`. `outputOf` maps a dataset id or path, as used in the legacy format, to an output name. */
-export async function readProvided(
+export async function readToolProvidedMetadata(
   folder: string,
   file: string,
   outputOf: (named: string) => string | undefined,
   onUnreadable: (reason: string) => void = () => {},
-): Promise<Provided> {
-  const provided = new Map<string, ProvidedOutput>();
-  if (!staysInside(file)) return provided;
+): Promise<ToolProvidedMetadata> {
+  const provided = new Map<string, ProvidedOutputMetadata>();
+  if (!isSafeRelativePath(file)) return provided;
   try {
-    const real = await plainFile(folder, join(runPaths(folder).working, file), file);
+    const real = await resolveSafeRunFile(folder, join(getRunFolderPaths(folder).working, file), file);
     if (real === undefined) return provided;
-    if (((await lstat(real).catch(notThere))?.size ?? 0) > BYTES_MAX) throw new Error(`it exceeds ${BYTES_MAX} bytes`);
+    if (((await lstat(real).catch(ignoreMissingPathError))?.size ?? 0) > BYTES_MAX)
+      throw new Error(`it exceeds ${BYTES_MAX} bytes`);
     const text = await readFile(real, 'utf8');
     const whole = parsed(text);
     if (isObject(whole) && whole.type === undefined) readObject(whole, provided);
@@ -76,7 +77,7 @@ export async function readProvided(
   return provided;
 }
 
-function readObject(whole: JsonObject, into: Map<string, ProvidedOutput>): void {
+function readObject(whole: JsonObject, into: Map<string, ProvidedOutputMetadata>): void {
   for (const [output, entry] of Object.entries(whole)) {
     if (output.startsWith('__') || !isObject(entry)) continue;
     const one = parseOutput(entry);
@@ -93,7 +94,7 @@ function readObject(whole: JsonObject, into: Map<string, ProvidedOutput>): void 
 }
 
 /** Flattens nested `elements` into files, using the name at each level as that level's identifier. */
-function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, level: number): ProvidedFile[] {
+function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, level: number): ToolProvidedFile[] {
   if (level >= DEPTH_MAX) return [];
   return elements.slice(0, FILES_MAX).flatMap((element) => {
     if (!isObject(element)) return [];
@@ -111,7 +112,7 @@ function leavesOf(elements: readonly JsonValue[], level: number): JsonValue[] {
     .flatMap((one) => (isObject(one) && Array.isArray(one.elements) ? leavesOf(one.elements, level + 1) : [one]));
 }
 
-function fileOf(element: JsonObject, outer: Record<string, string>): ProvidedFile[] {
+function fileOf(element: JsonObject, outer: Record<string, string>): ToolProvidedFile[] {
   const filename = textOf(element.filename);
   if (filename === undefined) return [];
   const groups: Record<string, string> = { ...outer };
@@ -122,8 +123,8 @@ function fileOf(element: JsonObject, outer: Record<string, string>): ProvidedFil
   return [{ filename, groups }];
 }
 
-function describedFiles(datasets: readonly JsonValue[]): Map<string, DescribedFile> {
-  const files = new Map<string, DescribedFile>();
+function describedFiles(datasets: readonly JsonValue[]): Map<string, ProvidedFileMetadata> {
+  const files = new Map<string, ProvidedFileMetadata>();
   for (const entry of datasets.slice(0, FILES_MAX)) {
     if (!isObject(entry)) continue;
     const { info, metadata, createdFrom } = parseOutput(entry);
@@ -137,12 +138,12 @@ function describedFiles(datasets: readonly JsonValue[]): Map<string, DescribedFi
 
 function readLine(
   entry: JsonValue | undefined,
-  into: Map<string, ProvidedOutput>,
+  into: Map<string, ProvidedOutputMetadata>,
   outputOf: (named: string) => string | undefined,
 ): void {
   if (!isObject(entry)) return;
   const named = textOf(entry.dataset) ?? textOf(entry.dataset_id) ?? textOf(entry.base_dataset_id);
-  const output = named === undefined ? ANY_OUTPUT : (outputOf(named) ?? named);
+  const output = named === undefined ? ANY_OUTPUT_KEY : (outputOf(named) ?? named);
   if (entry.type === 'dataset') {
     // Ignore a line that does not identify a dataset.
     if (named === undefined) return;
@@ -152,15 +153,15 @@ function readLine(
     if (one.files.length < FILES_MAX) one.files.push(...fileOf(entry, {}));
     into.set(output, one);
     // The line also describes the file if a discovery pattern of any output matches it.
-    const any = into.get(ANY_OUTPUT) ?? parseOutput({});
+    const any = into.get(ANY_OUTPUT_KEY) ?? parseOutput({});
     any.described ??= new Map();
     if (any.described.size < FILES_MAX)
       for (const [name, file] of describedFiles([entry])) any.described.set(name, file);
-    into.set(ANY_OUTPUT, any);
+    into.set(ANY_OUTPUT_KEY, any);
   }
 }
 
-function parseOutput(entry: JsonObject): ProvidedOutput {
+function parseOutput(entry: JsonObject): ProvidedOutputMetadata {
   return {
     name: textOf(entry.name),
     extension: textOf(entry.ext),

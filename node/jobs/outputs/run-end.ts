@@ -12,29 +12,36 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { PreparedRun } from '../dispatch/prepared-run.js';
 import { removeRun } from '../handler/run-state.js';
-import { outcomeEpoch } from '../handover/guest-jobs.js';
-import type { Outbox } from '../handover/outbox.js';
+import { getOutcomeRankingEpoch } from '../handover/failover-jobs.js';
+import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobQueue } from '../queue/queue.js';
-import { type RunResult, runPaths } from '../run-spec.js';
+import { getRunFolderPaths, type RunResult } from '../run-spec.js';
 import { uploadedPaths } from '../submit/spool.js';
-import { fetchOutput } from '../submit/submission.js';
+import { uploadOutputName } from '../submit/submission.js';
 import type { TrackedJob } from '../tracked.js';
-import { type EndWithout, fromRun, type OutcomeBase, type Said, withLogs, withoutRun } from './outcome.js';
-import { takeOutputs } from './take-outputs.js';
-import type { Taking } from './taking.js';
+import {
+  addLogsToOutcome,
+  buildOutcomeFromRun,
+  buildOutcomeWithoutRun,
+  type JobEndWithoutResult,
+  type OutcomeBase,
+  type RunLogsAndExit,
+} from './outcome.js';
+import type { OutputBlobWriter } from './output-blob-writer.js';
+import { storeRunOutputs } from './store-outputs.js';
 
-export interface RunEndDeps {
+export interface RunFinalizerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
-  outbox: Pick<Outbox, 'post'>;
+  outbox: Pick<JobOutcomeOutbox, 'post'>;
   dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
   clock: Pick<Clock, 'now'>;
   logger: Logger;
 }
 
-export interface RunEndOptions {
+export interface RunFinalizerOptions {
   /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
   /** PeerId of this node. */
@@ -42,28 +49,34 @@ export interface RunEndOptions {
 }
 
 /** A prepared run, with the epoch under which its outcome will be recorded. */
-export type ReadyRun = PreparedRun & { epoch: number };
+export type PreparedRunWithEpoch = PreparedRun & { epoch: number };
 
-export interface Ran {
-  ready: ReadyRun;
-  result: Said;
-  blobs: Taking;
+export interface FinishedRun {
+  ready: PreparedRunWithEpoch;
+  result: RunLogsAndExit;
+  blobs: OutputBlobWriter;
 }
 
 const NO_BLOBS = { stdoutBlob: undefined, stderrBlob: undefined };
 
-export class RunEnd {
+export class RunFinalizer {
   constructor(
-    private readonly deps: RunEndDeps,
-    private readonly options: RunEndOptions,
+    private readonly deps: RunFinalizerDeps,
+    private readonly options: RunFinalizerOptions,
   ) {}
 
-  async outcomeOf(item: TrackedJob, ready: ReadyRun, result: RunResult, blobs: Taking): Promise<JobOutcome> {
+  async outcomeOf(
+    item: TrackedJob,
+    ready: PreparedRunWithEpoch,
+    result: RunResult,
+    blobs: OutputBlobWriter,
+  ): Promise<JobOutcome> {
     const { spec } = ready;
     await this.deps.dataManagers?.fillTables(spec, result);
-    const { adopted, found } = await takeOutputs({ blobs }, spec, await this.keepingRenames(item, result));
-    const names = item.note.fetch?.map(({ createdFrom }, index) => [fetchOutput(index), createdFrom] as const) ?? [];
-    return fromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
+    const { adopted, found } = await storeRunOutputs({ blobs }, spec, await this.keepingRenames(item, result));
+    const names =
+      item.note.fetch?.map(({ createdFrom }, index) => [uploadOutputName(index), createdFrom] as const) ?? [];
+    return buildOutcomeFromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
       commandLine: ready.commandLine,
       cores: spec.cores,
       memoryMb: spec.memoryMb,
@@ -85,7 +98,7 @@ export class RunEnd {
     if (note.fetch === undefined || result.outputs.every(({ label }) => label === undefined)) return result;
     const view = await this.deps.log.view(account);
     const datasets = view.get('job', job)?.outputs ?? {};
-    const firstNames = new Map(note.fetch.map(({ name }, index) => [fetchOutput(index), name]));
+    const firstNames = new Map(note.fetch.map(({ name }, index) => [uploadOutputName(index), name]));
     const isRenamed = (output: string) => view.get('dataset', datasets[output] ?? '')?.name !== firstNames.get(output);
     return {
       ...result,
@@ -104,16 +117,19 @@ export class RunEnd {
   }
 
   /** Records an outcome without outputs. If the job did run, `ran` supplies the logs to save. */
-  async recordWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
+  async recordWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedRun): Promise<void> {
     const view = await this.deps.log.view(item.account);
     const job = view.get('job', item.job);
     if (job === undefined) return this.clean(item);
     const base = this.baseOf(item, Math.max(1, item.attempt), this.epochOf(item));
-    const outcome = withoutRun(view, job, base, end, message);
-    await this.record(item, ran === undefined ? outcome : withLogs(outcome, ran.result, await this.logsOf(ran)));
+    const outcome = buildOutcomeWithoutRun(view, job, base, end, message);
+    await this.record(
+      item,
+      ran === undefined ? outcome : addLogsToOutcome(outcome, ran.result, await this.logsOf(ran)),
+    );
   }
 
-  private async logsOf({ ready, result, blobs }: Ran) {
+  private async logsOf({ ready, result, blobs }: FinishedRun) {
     const { stdoutBlob, stderrBlob } = await storeLogs(ready, result, blobs).catch(() => NO_BLOBS);
     return { commandLine: ready.commandLine, stdoutBlob, stderrBlob };
   }
@@ -141,7 +157,7 @@ export class RunEnd {
 
   epochOf(item: TrackedJob): number {
     if (item.note.loan !== undefined) return item.note.epoch;
-    return outcomeEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
+    return getOutcomeRankingEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
   }
 
   private baseOf(item: TrackedJob, attempt: number, epoch: number): OutcomeBase {
@@ -150,8 +166,8 @@ export class RunEnd {
 }
 
 /** Stores logs that are too long for the outcome as blobs. */
-async function storeLogs({ spec }: ReadyRun, result: Said, blobs: Taking) {
-  const paths = runPaths(spec.folder);
+async function storeLogs({ spec }: PreparedRunWithEpoch, result: RunLogsAndExit, blobs: OutputBlobWriter) {
+  const paths = getRunFolderPaths(spec.folder);
   const take = async (log: 'stdout' | 'stderr') =>
     result[log].file === undefined ? undefined : (await blobs.adopt(paths[log])).blob;
   return { stdoutBlob: await take('stdout'), stderrBlob: await take('stderr') };

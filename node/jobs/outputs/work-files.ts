@@ -5,9 +5,9 @@
 import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
-import { atOnce, type InRoom } from '../room.js';
-import { runPaths } from '../run-spec.js';
-import { glob } from './glob.js';
+import { type DiskSpaceGuard, writeImmediately } from '../disk-space.js';
+import { getRunFolderPaths } from '../run-spec.js';
+import { compileSegmentGlob } from './glob.js';
 
 /** Maximum number of entries listed in one folder of a run. The job's message reports any excess. */
 const ENTRIES_MAX = 100_000;
@@ -18,11 +18,11 @@ const PATH_CHARS_MAX = 4000;
 /**
  * Returns a path's `lstat`, or undefined if it is missing. Synchronous, as the thread pool costs four times as much.
  */
-export function lookAt(path: string): Stats | undefined {
+export function lstatIfExists(path: string): Stats | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false });
   } catch (error) {
-    return notThere(error as NodeJS.ErrnoException);
+    return ignoreMissingPathError(error as NodeJS.ErrnoException);
   }
 }
 
@@ -30,9 +30,9 @@ export function lookAt(path: string): Stats | undefined {
  * Resolves a path to a regular file inside the run's folder. Returns undefined if it is missing, and throws if it is
  * unsafe.
  */
-export async function plainFile(folder: string, path: string, shown: string): Promise<string | undefined> {
-  if (lookAt(path) === undefined) return undefined;
-  const real = await realpath(path).catch(notThere);
+export async function resolveSafeRunFile(folder: string, path: string, shown: string): Promise<string | undefined> {
+  if (lstatIfExists(path) === undefined) return undefined;
+  const real = await realpath(path).catch(ignoreMissingPathError);
   if (real === undefined) throw new Error(`${shown} is a broken symbolic link.`);
   if (!real.startsWith((await realpath(folder)) + sep)) {
     throw new Error(`${shown} was skipped: it links to a location outside the job's folder.`);
@@ -43,20 +43,20 @@ export async function plainFile(folder: string, path: string, shown: string): Pr
 
 /** Writes a file into a run's folder without following a link that the tool has left under its name. */
 export function replaceFile(path: string, text: string): void {
-  if (lookAt(path)) rmSync(path, { recursive: true });
+  if (lstatIfExists(path)) rmSync(path, { recursive: true });
   writeFileSync(path, text, { flag: 'wx', mode: 0o600 });
 }
 
 /**
  * Whether `path` resolves to outside the run's folder. Listing such a folder would reveal its file names to the user.
  */
-export async function leadsOutside(folder: string, path: string): Promise<boolean> {
-  const real = await realpath(path).catch(notThere);
+export async function resolvesOutsideFolder(folder: string, path: string): Promise<boolean> {
+  const real = await realpath(path).catch(ignoreMissingPathError);
   return real !== undefined && !(real + sep).startsWith((await realpath(folder)) + sep);
 }
 
 /** Copies a file, replacing anything at `target`. */
-async function copyTo(target: string, source: string, inRoom: InRoom): Promise<void> {
+async function copyTo(target: string, source: string, inRoom: DiskSpaceGuard): Promise<void> {
   const { size } = await lstat(source);
   await inRoom(async () => {
     await clearTarget(target);
@@ -65,7 +65,11 @@ async function copyTo(target: string, source: string, inRoom: InRoom): Promise<v
 }
 
 /** Moves a plain file to `target`. */
-export async function takeFile(real: string, target: string, inRoom: InRoom = atOnce): Promise<void> {
+export async function moveOutputFile(
+  real: string,
+  target: string,
+  inRoom: DiskSpaceGuard = writeImmediately,
+): Promise<void> {
   // Copy a hard-linked file, because it could later be modified through the other link.
   if ((await lstat(real)).nlink > 1) return copyTo(target, real, inRoom);
   await inRoom(async () => {
@@ -79,61 +83,61 @@ async function clearTarget(target: string): Promise<void> {
   await rm(target, { recursive: true, force: true });
 }
 
-export type BeforeMove = (from: string, to: string) => void;
+export type BeforeMoveHook = (from: string, to: string) => void;
 
 /**
  * Tracks the files that were moved from the working folder to outputs. If several outputs refer to one file, the first
  * gets the file and the others get copies of it.
  */
-export class TakenFiles {
+export class MovedWorkFiles {
   private readonly targets = new Map<string, string>();
 
   constructor(
     private readonly folder: string,
-    private readonly inRoom: InRoom = atOnce,
+    private readonly inRoom: DiskSpaceGuard = writeImmediately,
     /** Called before a file is moved. */
-    private readonly beforeMove?: BeforeMove,
+    private readonly beforeMove?: BeforeMoveHook,
   ) {}
 
   /** Moves a file of the working folder to `target`. Returns false if it is missing, and throws if it is unsafe. */
   async take(relative: string, target: string): Promise<boolean> {
-    const path = join(runPaths(this.folder).working, relative);
+    const path = join(getRunFolderPaths(this.folder).working, relative);
     const held = this.targets.get(path);
     if (held !== undefined) {
       await copyTo(target, held, this.inRoom);
       return true;
     }
-    const real = await plainFile(this.folder, path, relative);
+    const real = await resolveSafeRunFile(this.folder, path, relative);
     if (real === undefined) return false;
     await this.inRoom(async () => this.beforeMove?.(real, target));
-    await takeFile(real, target, this.inRoom);
+    await moveOutputFile(real, target, this.inRoom);
     this.targets.set(path, target);
     return true;
   }
 
   /** Returns the sorted original paths of the moved files, relative to the working folder. */
   paths(): string[] {
-    const working = runPaths(this.folder).working;
+    const working = getRunFolderPaths(this.folder).working;
     return [...this.targets.keys()].map((path) => path.slice(working.length + 1)).sort();
   }
 }
 
 /** Whether a path that a wrapper or a tool names stays below the folder that it is relative to. */
-export function staysInside(relative: string): boolean {
+export function isSafeRelativePath(relative: string): boolean {
   return !isAbsolute(relative) && !relative.includes('\0') && !relative.split('/').includes('..');
 }
 
-export interface Listing {
+export interface RunFolderListing {
   paths: string[];
   /** Messages about skipped entries. If there are any, `paths` is incomplete. */
   notes: string[];
 }
 
 /** Lists a folder's files as sorted relative paths, without following links. `shown` names the folder in messages. */
-export async function filesIn(
+export async function listRunFiles(
   root: string,
   options: { recurse: boolean; shown: string; entriesMax?: number },
-): Promise<Listing> {
+): Promise<RunFolderListing> {
   const { recurse, shown, entriesMax = ENTRIES_MAX } = options;
   const paths: string[] = [];
   const notes = new Set<string>();
@@ -160,42 +164,47 @@ export async function filesIn(
 }
 
 /** Replaces `file` with a copy of `source`, through a temporary path that is cleared first. */
-export async function replaceBy(folder: string, source: string, file: string, inRoom = atOnce): Promise<void> {
+export async function replaceWithCopy(
+  folder: string,
+  source: string,
+  file: string,
+  inRoom = writeImmediately,
+): Promise<void> {
   const copy = join(folder, 'copy');
   await copyTo(copy, source, inRoom);
   await rename(copy, file);
 }
 
 /** Whether `path` is a real subfolder of the run's folder, and not a link that the tool created. */
-export async function isOwnFolder(folder: string, path: string): Promise<boolean> {
-  if (dirname(path) === folder && lookAt(path)?.isDirectory()) return true;
-  return (await realpath(path).catch(notThere)) === join(await realpath(folder), basename(path));
+export async function isRealSubfolder(folder: string, path: string): Promise<boolean> {
+  if (dirname(path) === folder && lstatIfExists(path)?.isDirectory()) return true;
+  return (await realpath(path).catch(ignoreMissingPathError)) === join(await realpath(folder), basename(path));
 }
 
 /**
  * Returns the first path under `working/` that matches a glob such as `reads/*.fq`, or undefined. `also` lists files
  * that have already been moved away but may still match.
  */
-export async function globbed(
+export async function findFirstGlobMatch(
   folder: string,
   pattern: string,
   also: readonly string[] = [],
 ): Promise<string | undefined> {
-  const working = runPaths(folder).working;
+  const working = getRunFolderPaths(folder).working;
   if (
     !/[*?[]/.test(pattern) ||
     also.includes(pattern) ||
-    (await lstat(join(working, pattern)).catch(notThere)) !== undefined
+    (await lstat(join(working, pattern)).catch(ignoreMissingPathError)) !== undefined
   )
     return pattern;
   let paths = [''];
   let outside: string | undefined;
   for (const part of pattern.split('/').filter((one) => one !== '' && one !== '.')) {
-    const fits = glob(part);
+    const fits = compileSegmentGlob(part);
     const next: string[] = [];
     for (const path of paths) {
       const names = await readdir(join(working, path)).catch(noFolder);
-      if (names.length > 0 && (await leadsOutside(folder, join(working, path)))) {
+      if (names.length > 0 && (await resolvesOutsideFolder(folder, join(working, path)))) {
         outside ??= path;
         continue;
       }
@@ -209,7 +218,7 @@ export async function globbed(
   const parts = pattern
     .split('/')
     .filter((one) => one !== '' && one !== '.')
-    .map(glob);
+    .map(compileSegmentGlob);
   const taken = also.filter((path) => {
     const names = path.split('/');
     return names.length === parts.length && names.every((name, index) => parts[index]?.(name));
@@ -218,7 +227,7 @@ export async function globbed(
   return [...paths, ...taken].sort()[0] ?? outside;
 }
 
-export function notThere(error: NodeJS.ErrnoException): undefined {
+export function ignoreMissingPathError(error: NodeJS.ErrnoException): undefined {
   if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return undefined;
   throw error;
 }

@@ -2,14 +2,14 @@
  * Estimates when a queued job will start, from the run times observed on this node. Input size is not modelled: that
  * would need many runs of each tool, and the displayed estimate is coarse anyway.
  */
-import { counted } from '../../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 
 const TOOLS_MAX = 2000;
 const RUNS_OF_TOOL_MAX = 15;
 const RUNS_MAX = 200;
 
 /** Durations of recent runs, per tool and overall. */
-export class RunTimes {
+export class RunDurationStats {
   /** Recent durations by tool, with the most recently used tool last. */
   private readonly byTool = new Map<string, number[]>();
   private readonly latest: number[] = [];
@@ -53,7 +53,7 @@ function median(values: readonly number[]): number | undefined {
   return low === undefined || high === undefined ? undefined : (low + high) / 2;
 }
 
-export interface WaitFacts {
+export interface WaitEstimateInput {
   /** The number of jobs ahead in the queue, and their total cores. */
   ahead: { jobs: number; cost: number };
   running: readonly { tool: string; ranMs: number; cost: number }[];
@@ -67,7 +67,10 @@ export interface WaitFacts {
  * Estimates a job's wait. Each core is freed when its job finishes and again after every average run; the job starts
  * once enough have been freed for it and the jobs ahead. Undefined without run history, or if the job can never fit.
  */
-export function expectedWaitMs({ ahead, running, slots, cost }: WaitFacts, runTimes: RunTimes): number | undefined {
+export function expectedWaitMs(
+  { ahead, running, slots, cost }: WaitEstimateInput,
+  runTimes: RunDurationStats,
+): number | undefined {
   if (!(slots > 0 && cost <= slots)) return undefined;
   if (running.reduce((sum, run) => sum + run.cost, ahead.cost + cost) <= slots) return 0;
   const { usualMs } = runTimes;
@@ -107,7 +110,7 @@ export function expectedWaitMs({ ahead, running, slots, cost }: WaitFacts, runTi
 }
 
 /** Returns the cores lost to fragmentation. For example, three-core jobs leave one of four cores idle in each round. */
-function idleCores(ahead: WaitFacts['ahead'], slots: number): number {
+function idleCores(ahead: WaitEstimateInput['ahead'], slots: number): number {
   const width = Math.floor(ahead.cost / ahead.jobs);
   if (!(width > 1 && width <= slots)) return 0;
   return Math.floor((ahead.jobs - 1) / Math.floor(slots / width)) * (slots % width);
@@ -117,9 +120,9 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 const ROUND_FIGURES = [
-  ...[1, 2, 3, 5, 10, 15, 20, 30, 45].map((count) => ({ ms: count * MINUTE_MS, words: counted(count, 'minute') })),
-  ...[1, 2, 3, 4, 6, 8, 12, 18].map((count) => ({ ms: count * HOUR_MS, words: counted(count, 'hour') })),
-  ...[1, 2, 3, 4, 5, 7].map((count) => ({ ms: count * DAY_MS, words: counted(count, 'day') })),
+  ...[1, 2, 3, 5, 10, 15, 20, 30, 45].map((count) => ({ ms: count * MINUTE_MS, words: pluralise(count, 'minute') })),
+  ...[1, 2, 3, 4, 6, 8, 12, 18].map((count) => ({ ms: count * HOUR_MS, words: pluralise(count, 'hour') })),
+  ...[1, 2, 3, 4, 5, 7].map((count) => ({ ms: count * DAY_MS, words: pluralise(count, 'day') })),
 ];
 
 /** Formats a wait as a rounded phrase, such as "in about 5 minutes". */

@@ -3,21 +3,30 @@
  * priority goes first, then the older job. A job blocked by a concurrency limit does not block others.
  *
  * Lanes (sub-queues) that compete for the same machine form one pool with one set of shares, so an account's batch jobs
- * do not reduce its local share. See docs/decisions/013-queue-turns.md.
+ * do not reduce its local share. See docs/design/decisions/013-queue-turns.md.
  */
-import type { Claim, JobLimit } from '../destination.js';
-import { Forecast } from './forecast.js';
-import { Lane } from './lane.js';
-import { byPriority, type Count, type Entry, type Group, isShut, type Line, type Member, merged } from './lines.js';
-import { byTurn, Shares } from './shares.js';
-import { type Amount, SortedSet } from './sorted-set.js';
+import type { JobLimit, SchedulingPolicy } from '../destination.js';
+import { QueuePositionForecast } from './forecast.js';
+import { RunnableJobIndex } from './lane.js';
+import {
+  type AccountJobLine,
+  type AccountShare,
+  compareJobPriority,
+  type GroupShare,
+  isConcurrencyLimitReached,
+  type JobQueueEntry,
+  mergeJobsByPriority,
+  type RunningJobCounter,
+} from './lines.js';
+import { compareVirtualTime, FairShareLevel } from './shares.js';
+import { type JobCountAndCost, SortedSet } from './sorted-set.js';
 
 /** A job in the fair-share queue. Its fields must not change while it is queued. */
-export interface Queued {
+export interface QueuedJob {
   account: string;
   job: string;
   order: number;
-  claim?: Claim | undefined;
+  claim?: SchedulingPolicy | undefined;
   /** The sub-queue, 'local' by default. 'local' and 'upload' compete for slots; any other lane is independent. */
   lane?: string | undefined;
   /** Number of cores that the job needs. Defaults to 1. */
@@ -25,16 +34,16 @@ export interface Queued {
 }
 
 interface Pool {
-  groups: Shares<Group>;
-  lanes: Map<string, Lane>;
-  forecast?: Forecast | undefined;
+  groups: FairShareLevel<GroupShare>;
+  lanes: Map<string, RunnableJobIndex>;
+  forecast?: QueuePositionForecast | undefined;
 }
 
-export class FairShare<T extends Queued> {
+export class FairShareQueue<T extends QueuedJob> {
   private readonly pools = new Map<string, Pool>();
-  private readonly byJob = new Map<string, { item: T; entry: Entry; contest: Pool }>();
-  private readonly counts = new Map<string, Count>();
-  private readonly occupied = new Map<string, Count[]>();
+  private readonly byJob = new Map<string, { item: T; entry: JobQueueEntry; contest: Pool }>();
+  private readonly counts = new Map<string, RunningJobCounter>();
+  private readonly occupied = new Map<string, RunningJobCounter[]>();
   private stamps = 0;
 
   get size(): number {
@@ -49,9 +58,9 @@ export class FairShare<T extends Queued> {
   push(item: T): void {
     if (this.byJob.has(item.job)) return;
     const lane = item.lane ?? 'local';
-    const contest: Pool = this.pools.get(poolName(lane)) ?? { groups: new Shares(), lanes: new Map() };
+    const contest: Pool = this.pools.get(poolName(lane)) ?? { groups: new FairShareLevel(), lanes: new Map() };
     this.pools.set(poolName(lane), contest);
-    if (!contest.lanes.has(lane)) contest.lanes.set(lane, new Lane());
+    if (!contest.lanes.has(lane)) contest.lanes.set(lane, new RunnableJobIndex());
     const line = this.lineOf(this.memberOf(contest, item), lane, item.claim?.limits ?? []);
     const priority = item.claim?.priority || 0;
     const entry = { job: item.job, order: item.order, priority, cost: clamp(item.cost), line };
@@ -62,13 +71,13 @@ export class FairShare<T extends Queued> {
 
   /** Returns the next job in these lanes that is not blocked by a limit, without removing it. */
   peek(lanes: readonly string[]): T | undefined {
-    const best = new Map<Pool, Entry>();
+    const best = new Map<Pool, JobQueueEntry>();
     for (const lane of lanes) {
       const contest = this.pools.get(poolName(lane));
       const entry = contest?.lanes.get(lane)?.first();
       if (contest === undefined || entry === undefined) continue;
       const rival = best.get(contest);
-      if (!rival || (byShare(entry.line.member, rival.line.member) || byPriority(entry, rival)) < 0) {
+      if (!rival || (byShare(entry.line.member, rival.line.member) || compareJobPriority(entry, rival)) < 0) {
         best.set(contest, entry);
       }
     }
@@ -78,7 +87,7 @@ export class FairShare<T extends Queued> {
   }
 
   /** Dequeues a job to start it, and charges its account's and group's share. Returns false if it is not queued. */
-  takeOut(item: Pick<Queued, 'job'>): boolean {
+  takeOut(item: Pick<QueuedJob, 'job'>): boolean {
     const known = this.byJob.get(item.job);
     if (known === undefined) return false;
     const { cost, line } = known.entry;
@@ -106,12 +115,12 @@ export class FairShare<T extends Queued> {
    */
   last(lanes: readonly string[], fits: (item: T) => boolean, lookMax: number): T | undefined {
     const members = this.membersIn(lanes).flat();
-    const costs = new Map<Member | Group, number>();
+    const costs = new Map<AccountShare | GroupShare, number>();
     for (const member of members) {
       const cost = freeLines(member, lanes).reduce((sum, line) => sum + line.entries.cost, 0);
       for (const share of [member, member.group]) costs.set(share, (costs.get(share) ?? 0) + cost);
     }
-    const end = (share: Member | Group) => share.tag + (costs.get(share) ?? 0) / share.weight;
+    const end = (share: AccountShare | GroupShare) => share.tag + (costs.get(share) ?? 0) / share.weight;
     members.sort(
       (a, b) => end(b.group) - end(a.group) || b.group.stamp - a.group.stamp || end(b) - end(a) || b.stamp - a.stamp,
     );
@@ -139,7 +148,7 @@ export class FairShare<T extends Queued> {
   }
 
   /** Counts a job against its concurrency limits until `vacate`, even if it was not queued or exceeds them. */
-  occupy(item: Pick<Queued, 'job' | 'claim'>): void {
+  occupy(item: Pick<QueuedJob, 'job' | 'claim'>): void {
     const keys = new Set(item.claim?.limits.map((limit) => limit.key));
     if (keys.size === 0 || this.occupied.has(item.job)) return;
     const counts = [...keys].map((key) => this.use(key));
@@ -149,7 +158,7 @@ export class FairShare<T extends Queued> {
   }
 
   /** Releases the limits that `occupy` counted, even if the job's limits have changed since. */
-  vacate(item: Pick<Queued, 'job'>): void {
+  vacate(item: Pick<QueuedJob, 'job'>): void {
     const counts = this.occupied.get(item.job);
     if (counts === undefined) return;
     this.occupied.delete(item.job);
@@ -169,10 +178,10 @@ export class FairShare<T extends Queued> {
   }
 
   /** Estimates the number and cores of the jobs that will start before this one. Undefined if it is not queued. */
-  ahead(job: string): Amount | undefined {
+  ahead(job: string): JobCountAndCost | undefined {
     const known = this.byJob.get(job);
     if (known === undefined) return undefined;
-    known.contest.forecast ??= new Forecast();
+    known.contest.forecast ??= new QueuePositionForecast();
     return known.contest.forecast.ahead(known.entry, known.contest.groups);
   }
 
@@ -182,11 +191,11 @@ export class FairShare<T extends Queued> {
     return ahead && ahead.jobs + 1;
   }
 
-  private memberOf(contest: Pool, item: T): Member {
+  private memberOf(contest: Pool, item: T): AccountShare {
     const weights = weightsOf(item);
     const name = item.claim?.group ? `group ${item.claim.group.name}` : `account ${item.account}`;
     const stamp = ++this.stamps;
-    const group = contest.groups.join(name, (tag) => ({ name, tag, stamp, weight: 1, members: new Shares() }));
+    const group = contest.groups.join(name, (tag) => ({ name, tag, stamp, weight: 1, members: new FairShareLevel() }));
     const member = group.members.join(item.account, (tag) => {
       return { name: item.account, tag, stamp, weight: 1, group, lines: new Map() };
     });
@@ -195,33 +204,33 @@ export class FairShare<T extends Queued> {
     return member;
   }
 
-  private lineOf(member: Member, lane: string, limits: readonly JobLimit[]): Line {
+  private lineOf(member: AccountShare, lane: string, limits: readonly JobLimit[]): AccountJobLine {
     const named = limits.map(({ key, max }) => ({ key, max, name: JSON.stringify([key, max]) }));
     named.sort((a, b) => (a.name < b.name ? -1 : 1));
     const name = [JSON.stringify(lane), ...named.map((limit) => limit.name)].join();
     let line = member.lines.get(name);
     if (line === undefined) {
       const gates = named.map((limit) => ({ name: limit.name, max: limit.max, count: this.use(limit.key) }));
-      line = { name, member, lane, gates, entries: new SortedSet(byPriority, costOf) };
+      line = { name, member, lane, gates, entries: new SortedSet(compareJobPriority, costOf) };
       member.lines.set(name, line);
     }
     return line;
   }
 
-  private use(key: string): Count {
+  private use(key: string): RunningJobCounter {
     const count = this.counts.get(key) ?? { key, running: 0, users: 0, onRoom: new Set() };
     this.counts.set(key, count);
     count.users += 1;
     return count;
   }
 
-  private release(count: Count): void {
+  private release(count: RunningJobCounter): void {
     count.users -= 1;
     if (count.users === 0) this.counts.delete(count.key);
   }
 
   /** Returns the accounts that have queued jobs, for each pool to which these lanes belong. */
-  private membersIn(lanes: readonly string[]): Member[][] {
+  private membersIn(lanes: readonly string[]): AccountShare[][] {
     return [...new Set(lanes.map(poolName))].map((name) => {
       const groups = [...(this.pools.get(name)?.groups.waiting.values() ?? [])];
       return groups.flatMap((group) => [...group.members.waiting.values()]);
@@ -229,7 +238,7 @@ export class FairShare<T extends Queued> {
   }
 
   private search(
-    members: readonly Member[],
+    members: readonly AccountShare[],
     lanes: readonly string[],
     end: 'low' | 'high',
     fits: (item: T) => boolean,
@@ -237,7 +246,7 @@ export class FairShare<T extends Queued> {
   ): T | undefined {
     let examined = 0;
     for (const member of members) {
-      for (const entry of merged(freeLines(member, lanes), end)) {
+      for (const entry of mergeJobsByPriority(freeLines(member, lanes), end)) {
         if (++examined > lookMax) return undefined;
         const item = this.itemOf(entry);
         if (fits(item)) return item;
@@ -246,7 +255,7 @@ export class FairShare<T extends Queued> {
     return undefined;
   }
 
-  private itemOf(entry: Entry): T {
+  private itemOf(entry: JobQueueEntry): T {
     return this.byJob.get(entry.job)?.item as T;
   }
 }
@@ -255,24 +264,26 @@ function poolName(lane: string): string {
   return lane === 'upload' ? 'local' : lane;
 }
 
-function changed(contest: Pool, line: Line): void {
+function changed(contest: Pool, line: AccountJobLine): void {
   contest.lanes.get(line.lane)?.update(line);
   contest.forecast = undefined;
 }
 
-function costOf(entry: Entry): number {
+function costOf(entry: JobQueueEntry): number {
   return entry.cost;
 }
 
-function byShare(a: Member, b: Member): number {
-  return byTurn(a.group, b.group) || byTurn(a, b);
+function byShare(a: AccountShare, b: AccountShare): number {
+  return compareVirtualTime(a.group, b.group) || compareVirtualTime(a, b);
 }
 
-function freeLines(member: Member, lanes: readonly string[]): Line[] {
-  return [...member.lines.values()].filter((line) => lanes.includes(line.lane) && !line.gates.some(isShut));
+function freeLines(member: AccountShare, lanes: readonly string[]): AccountJobLine[] {
+  return [...member.lines.values()].filter(
+    (line) => lanes.includes(line.lane) && !line.gates.some(isConcurrencyLimitReached),
+  );
 }
 
-function weightsOf({ claim }: Queued): { group: number; member: number } {
+function weightsOf({ claim }: QueuedJob): { group: number; member: number } {
   return { group: clamp(claim?.group?.weight ?? claim?.weight), member: clamp(claim?.weight) };
 }
 

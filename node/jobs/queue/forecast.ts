@@ -9,9 +9,16 @@
  *
  * Jobs blocked by a limit are not counted, unless the given job has the same limit.
  */
-import { type Entry, type Gate, type Group, isShut, type Line, type Member } from './lines.js';
-import { byTurn, type Share, type Shares } from './shares.js';
-import type { Amount } from './sorted-set.js';
+import {
+  type AccountJobLine,
+  type AccountShare,
+  type ConcurrencyGate,
+  type GroupShare,
+  isConcurrencyLimitReached,
+  type JobQueueEntry,
+} from './lines.js';
+import { compareVirtualTime, type FairShareLevel, type WeightedShare } from './shares.js';
+import type { JobCountAndCost } from './sorted-set.js';
 
 const BLOCK_TURNS = 128;
 const BLOCKS_MAX = 256;
@@ -19,27 +26,28 @@ const BLOCKS_MAX = 256;
 const ROUNDING = 1e-6;
 
 /** Cached predictions of queue positions. Valid until the queue or a limit's running count changes. */
-export class Forecast {
-  private readonly blocks = new Map<string, Amount[]>();
+export class QueuePositionForecast {
+  private readonly blocks = new Map<string, JobCountAndCost[]>();
 
-  ahead(entry: Entry, groups: Shares<Group>): Amount {
+  ahead(entry: JobQueueEntry, groups: FairShareLevel<GroupShare>): JobCountAndCost {
     const { line } = entry;
     const { member } = line;
-    const passes = (gate: Gate) => isShut(gate) && !line.gates.some((own) => own.name === gate.name);
-    const counts = (other: Line) => !other.gates.some(passes);
-    const addMember = (other: Member, sum: Amount) => {
+    const passes = (gate: ConcurrencyGate) =>
+      isConcurrencyLimitReached(gate) && !line.gates.some((own) => own.name === gate.name);
+    const counts = (other: AccountJobLine) => !other.gates.some(passes);
+    const addMember = (other: AccountShare, sum: JobCountAndCost) => {
       for (const one of other.lines.values()) {
         if (!counts(one)) continue;
         sum.jobs += one.entries.size;
         sum.cost += one.entries.cost;
       }
     };
-    const addGroup = (other: Group, sum: Amount) => {
+    const addGroup = (other: GroupShare, sum: JobCountAndCost) => {
       for (const one of other.members.waiting.values()) addMember(one, sum);
     };
 
     const sum = { jobs: 0, cost: 0 };
-    const add = (more: Amount) => {
+    const add = (more: JobCountAndCost) => {
       sum.jobs += more.jobs;
       sum.cost += more.cost;
     };
@@ -52,13 +60,13 @@ export class Forecast {
   }
 
   /** Returns the jobs and cores that the other shares of a level start before `own` gets its turn number `turn`. */
-  private others<S extends Share>(
+  private others<S extends WeightedShare>(
     name: string,
-    level: Shares<S>,
+    level: FairShareLevel<S>,
     own: S,
     turn: number,
     accumulate: Accumulator<S>,
-  ): Amount {
+  ): JobCountAndCost {
     const from = turn - (turn % BLOCK_TURNS);
     const key = `${from}${name}`;
     let block = this.blocks.get(key);
@@ -67,13 +75,18 @@ export class Forecast {
       block = computeBlock(level, own, from, accumulate);
       this.blocks.set(key, block);
     }
-    return block[turn - from] as Amount;
+    return block[turn - from] as JobCountAndCost;
   }
 }
 
-type Accumulator<S> = (share: S, sum: Amount) => void;
+type Accumulator<S> = (share: S, sum: JobCountAndCost) => void;
 
-function computeBlock<S extends Share>(level: Shares<S>, own: S, from: number, accumulate: Accumulator<S>): Amount[] {
+function computeBlock<S extends WeightedShare>(
+  level: FairShareLevel<S>,
+  own: S,
+  from: number,
+  accumulate: Accumulator<S>,
+): JobCountAndCost[] {
   const mine = { jobs: 0, cost: 0 };
   accumulate(own, mine);
   const ownStart = Math.max(own.tag, level.now);
@@ -98,7 +111,7 @@ function computeBlock<S extends Share>(level: Shares<S>, own: S, from: number, a
     const start = Math.max(other.tag, level.now);
     const turns = (ownStart - start + from * ownStep) / step;
     // A tie goes to the share that reaches the virtual time first, which is the one that needs fewer turns to do so.
-    const winsTie = start === ownStart ? byTurn(other, own) < 0 : start > ownStart;
+    const winsTie = start === ownStart ? compareVirtualTime(other, own) < 0 : start > ownStart;
     const taken = winsTie ? Math.floor(turns + ROUNDING) + 1 : Math.ceil(turns - ROUNDING);
     const rate = ownStep / step;
     bend(-taken / rate, taken, rate, meanCost);

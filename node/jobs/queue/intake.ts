@@ -4,7 +4,7 @@
  */
 type AllowedJobs = 'all' | 'uploads' | 'none';
 
-export class Intake {
+export class JobStartGate {
   private allowedByDrain: AllowedJobs = 'all';
   private locked = false;
 

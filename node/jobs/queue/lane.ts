@@ -7,11 +7,19 @@
  * shared by a thousand accounts takes only a few steps. A line blocked by a second limit moves to the bucket for both,
  * so that it does not bounce between them. Every inspection of a bucket removes a line, which amortises its cost.
  */
-import { byPriority, type Entry, type Gate, type Group, isShut, type Line, type Member } from './lines.js';
-import { byTurn, type Share, type Turn } from './shares.js';
+import {
+  type AccountJobLine,
+  type AccountShare,
+  type ConcurrencyGate,
+  compareJobPriority,
+  type GroupShare,
+  isConcurrencyLimitReached,
+  type JobQueueEntry,
+} from './lines.js';
+import { compareVirtualTime, type VirtualTimeTag, type WeightedShare } from './shares.js';
 import { SortedSet } from './sorted-set.js';
 
-interface ShareEntry<S, C> extends Turn {
+interface ShareEntry<S, C> extends VirtualTimeTag {
   share: S;
   content: C;
 }
@@ -20,8 +28,8 @@ interface ShareEntry<S, C> extends Turn {
  * Shares ordered by their next turn. Virtual times only grow, so an entry is refreshed lazily when it reaches the
  * front.
  */
-class ShareOrder<S extends Share, C> {
-  private readonly order = new SortedSet<ShareEntry<S, C>>(byTurn);
+class ShareOrder<S extends WeightedShare, C> {
+  private readonly order = new SortedSet<ShareEntry<S, C>>(compareVirtualTime);
   private readonly entries = new Map<S, ShareEntry<S, C>>();
 
   constructor(private readonly make: () => C) {}
@@ -61,27 +69,27 @@ class ShareOrder<S extends Share, C> {
 interface Bucket {
   name: string;
   /** The concurrency limits that all jobs in this bucket have in common. */
-  gates: readonly Gate[];
+  gates: readonly ConcurrencyGate[];
   /** The first job of each line in this bucket, ordered by group and account. */
-  groups: ShareOrder<Group, ShareOrder<Member, SortedSet<Entry>>>;
+  groups: ShareOrder<GroupShare, ShareOrder<AccountShare, SortedSet<JobQueueEntry>>>;
   wake: () => void;
 }
 
-export class Lane {
+export class RunnableJobIndex {
   private readonly ready = this.newBucket('', []);
   private readonly buckets = new Map<string, Bucket>();
   private readonly awake = new Set<Bucket>();
-  private readonly places = new Map<Line, { room: Bucket; head: Entry }>();
+  private readonly places = new Map<AccountJobLine, { room: Bucket; head: JobQueueEntry }>();
 
   /** Updates the index after a job was added to the line or removed from it. */
-  update(line: Line): void {
+  update(line: AccountJobLine): void {
     const place = this.places.get(line);
     if (place?.head !== line.entries.first()) this.move(line, place?.room ?? this.ready);
   }
 
-  first(): Entry | undefined {
+  first(): JobQueueEntry | undefined {
     for (const bucket of this.awake) {
-      const blocking = bucket.gates.find(isShut);
+      const blocking = bucket.gates.find(isConcurrencyLimitReached);
       if (blocking) this.sleep(bucket, blocking);
       const head = blocking ? headOf(bucket) : this.firstFree(bucket);
       if (head) this.move(head.line, this.ready);
@@ -89,10 +97,10 @@ export class Lane {
     return this.firstFree(this.ready);
   }
 
-  private firstFree(bucket: Bucket): Entry | undefined {
+  private firstFree(bucket: Bucket): JobQueueEntry | undefined {
     for (;;) {
       const head = headOf(bucket);
-      const blocking = head?.line.gates.find(isShut);
+      const blocking = head?.line.gates.find(isConcurrencyLimitReached);
       if (head === undefined || blocking === undefined) return head;
       const gates = head.line.gates.filter(
         (gate) => gate === blocking || bucket.gates.some((own) => own.name === gate.name),
@@ -105,7 +113,7 @@ export class Lane {
     }
   }
 
-  private sleep(bucket: Bucket, at: Gate): void {
+  private sleep(bucket: Bucket, at: ConcurrencyGate): void {
     this.detach(bucket);
     at.count.onRoom.add(bucket.wake);
   }
@@ -115,7 +123,7 @@ export class Lane {
     for (const gate of bucket.gates) gate.count.onRoom.delete(bucket.wake);
   }
 
-  private move(line: Line, bucket: Bucket): void {
+  private move(line: AccountJobLine, bucket: Bucket): void {
     const { member } = line;
     const old = this.places.get(line);
     const head = line.entries.first();
@@ -135,13 +143,13 @@ export class Lane {
     this.buckets.delete(old.room.name);
   }
 
-  private newBucket(name: string, gates: readonly Gate[]): Bucket {
-    const groups: Bucket['groups'] = new ShareOrder(() => new ShareOrder(() => new SortedSet(byPriority)));
+  private newBucket(name: string, gates: readonly ConcurrencyGate[]): Bucket {
+    const groups: Bucket['groups'] = new ShareOrder(() => new ShareOrder(() => new SortedSet(compareJobPriority)));
     const bucket: Bucket = { name, gates, groups, wake: () => this.awake.add(bucket) };
     return bucket;
   }
 }
 
-function headOf(bucket: Bucket): Entry | undefined {
+function headOf(bucket: Bucket): JobQueueEntry | undefined {
   return bucket.groups.first()?.first()?.first();
 }

@@ -2,44 +2,44 @@
  * Data structures of the fair-share queue. Groups contain accounts, and each account has lines: sets of jobs with the
  * same lane and limits.
  */
-import type { Share, Shares } from './shares.js';
+import type { FairShareLevel, WeightedShare } from './shares.js';
 import type { SortedSet } from './sorted-set.js';
 
-export interface Entry {
+export interface JobQueueEntry {
   job: string;
   order: number;
   priority: number;
   cost: number;
-  line: Line;
+  line: AccountJobLine;
 }
 
-export interface Group extends Share {
-  members: Shares<Member>;
+export interface GroupShare extends WeightedShare {
+  members: FairShareLevel<AccountShare>;
 }
 
 /** An account's share within a group, covering the jobs that it queued under that group. */
-export interface Member extends Share {
-  group: Group;
-  lines: Map<string, Line>;
+export interface AccountShare extends WeightedShare {
+  group: GroupShare;
+  lines: Map<string, AccountJobLine>;
 }
 
 /** One account's queued jobs with the same lane and limits, so a limit blocks all of them or none. */
-export interface Line {
+export interface AccountJobLine {
   name: string;
-  member: Member;
+  member: AccountShare;
   lane: string;
-  gates: readonly Gate[];
-  entries: SortedSet<Entry>;
+  gates: readonly ConcurrencyGate[];
+  entries: SortedSet<JobQueueEntry>;
 }
 
 /** A concurrency limit on queued jobs. Limits with the same key share one counter, even if their `max` differs. */
-export interface Gate {
+export interface ConcurrencyGate {
   name: string;
   max: number;
-  count: Count;
+  count: RunningJobCounter;
 }
 
-export interface Count {
+export interface RunningJobCounter {
   key: string;
   running: number;
   /** Reference count of the lines and running jobs that use this counter. The counter is removed at zero. */
@@ -48,16 +48,19 @@ export interface Count {
   onRoom: Set<() => void>;
 }
 
-export function isShut(gate: Gate): boolean {
+export function isConcurrencyLimitReached(gate: ConcurrencyGate): boolean {
   return gate.count.running >= gate.max;
 }
 
-export function byPriority(a: Entry, b: Entry): number {
+export function compareJobPriority(a: JobQueueEntry, b: JobQueueEntry): number {
   return b.priority - a.priority || a.order - b.order || (a.job < b.job ? -1 : Number(a.job > b.job));
 }
 
 /** Merges an account's lines into one sequence of jobs in priority order (`low`) or its reverse (`high`). */
-export function* merged(lines: readonly Line[], end: 'low' | 'high'): Generator<Entry, undefined> {
+export function* mergeJobsByPriority(
+  lines: readonly AccountJobLine[],
+  end: 'low' | 'high',
+): Generator<JobQueueEntry, undefined> {
   const sign = end === 'low' ? 1 : -1;
   const cursors = lines.map((line) => {
     const rest = line.entries.from(end);
@@ -66,7 +69,7 @@ export function* merged(lines: readonly Line[], end: 'low' | 'high'): Generator<
   for (;;) {
     let best: (typeof cursors)[number] | undefined;
     for (const cursor of cursors) {
-      if (cursor.entry && (!best?.entry || sign * byPriority(cursor.entry, best.entry) < 0)) best = cursor;
+      if (cursor.entry && (!best?.entry || sign * compareJobPriority(cursor.entry, best.entry) < 0)) best = cursor;
     }
     if (!best?.entry) return;
     yield best.entry;

@@ -7,16 +7,16 @@
  */
 
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
-import type { Loan } from '../lending/loan.js';
+import type { SlotLoan } from '../lending/loan.js';
 import { JOB_NAMESPACES } from '../namespaces.js';
-import type { Resubmitted } from '../routing/routing.js';
-import type { FetchFile } from '../submit/spool.js';
-import { FairShare, type Queued } from './fair-share.js';
+import type { ResubmissionState } from '../routing/routing.js';
+import type { SpooledUploadItem } from '../submit/spool.js';
+import { FairShareQueue, type QueuedJob } from './fair-share.js';
 
 /** This node's durable record of a job, stored until the job's outcome is recorded. */
-export interface JobNote {
+export interface JobQueueRecord {
   account: string;
   job: string;
   /** Order of acceptance on this node. */
@@ -37,18 +37,18 @@ export interface JobNote {
   /** Whether the job has failed in a lent slot. It is then not offloaded again while this node can run it. */
   hasFailedAtLender?: boolean;
   /** Resubmission state, if the routing rules have retried the job after failures. */
-  resubmitted?: Resubmitted;
+  resubmitted?: ResubmissionState;
   /** The items of an upload job, whose sources are stored on this node. */
-  fetch?: FetchFile[];
+  fetch?: SpooledUploadItem[];
   /** Set if the job belongs to another node and runs in a slot lent by this node. */
-  loan?: Loan;
+  loan?: SlotLoan;
   /** Id of the request that created the job. Used only in this node's log output. */
   request?: string;
 }
 
-export type { Queued };
+export type { QueuedJob };
 
-export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
+export class JobQueue<T extends QueuedJob = QueuedJob> extends FairShareQueue<T> {
   private unfinished = 0;
   private lastOrder = 0;
 
@@ -60,10 +60,10 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
   }
 
   /** Loads the stored queue records, in order of acceptance. */
-  async load(): Promise<JobNote[]> {
-    const notes: JobNote[] = [];
+  async load(): Promise<JobQueueRecord[]> {
+    const notes: JobQueueRecord[] = [];
     for await (const [, bytes] of this.deps.store.iterate(JOB_NAMESPACES.queue)) {
-      const note = readJson<JobNote>(bytes);
+      const note = readJson<JobQueueRecord>(bytes);
       if (note) notes.push(note);
     }
     notes.sort((a, b) => a.order - b.order);
@@ -100,7 +100,7 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
     return this.lastOrder;
   }
 
-  record(note: JobNote): StoreOp {
+  record(note: JobQueueRecord): StoreOp {
     return { ns: JOB_NAMESPACES.queue, key: note.job, value: JSON.stringify(note) };
   }
 
@@ -112,8 +112,8 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
 const ORDINALS = ['first', 'second', 'third', 'fourth', 'fifth', 'sixth', 'seventh', 'eighth', 'ninth', 'tenth'];
 
 /** Formats a queue position, such as "second in the queue; 2 jobs running, 2 slots". */
-export function describePosition(position: number, running: number, slots: number): string {
+export function describeQueuePosition(position: number, running: number, slots: number): string {
   const place = ORDINALS[position - 1] ?? `number ${position}`;
-  const runs = `${counted(running, 'job')} running`;
-  return `${place} in the queue; ${runs}, ${counted(slots, 'slot')}`;
+  const runs = `${pluralise(running, 'job')} running`;
+  return `${place} in the queue; ${runs}, ${pluralise(slots, 'slot')}`;
 }

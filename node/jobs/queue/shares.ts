@@ -7,23 +7,23 @@
  * round-robin.
  */
 
-export interface Turn {
+export interface VirtualTimeTag {
   tag: number;
   /** Sequence number of the tag's last update. Among equal tags, the lower number goes first. */
   stamp: number;
 }
 
-export interface Share extends Turn {
+export interface WeightedShare extends VirtualTimeTag {
   name: string;
   /** The weight of the share's newest job. Used only for forecasts; a turn is charged at the started job's weight. */
   weight: number;
 }
 
-export function byTurn(a: Turn, b: Turn): number {
+export function compareVirtualTime(a: VirtualTimeTag, b: VirtualTimeTag): number {
   return a.tag - b.tag || a.stamp - b.stamp;
 }
 
-export class Shares<S extends Share> {
+export class FairShareLevel<S extends WeightedShare> {
   /** The shares that have queued jobs, by name. */
   readonly waiting = new Map<string, S>();
   /** The virtual time at which the last turn began. */

@@ -3,30 +3,30 @@
  * starve; only uploads, which are short, use the free slots meanwhile. Batch jobs use no local slot.
  */
 
-import type { Lane } from '../dispatch/router.js';
-import type { Executor } from '../run-spec.js';
+import type { JobSlotKind } from '../dispatch/router.js';
+import type { JobExecutor } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
-import type { Intake } from './intake.js';
+import type { JobStartGate } from './intake.js';
 import type { JobQueue } from './queue.js';
 
-const LOCAL: readonly Lane[] = ['local', 'upload'];
-const UPLOADS: readonly Lane[] = ['upload'];
-const BATCH: readonly Lane[] = ['batch'];
+const LOCAL: readonly JobSlotKind[] = ['local', 'upload'];
+const UPLOADS: readonly JobSlotKind[] = ['upload'];
+const BATCH: readonly JobSlotKind[] = ['batch'];
 /** Maximum number of batch jobs prepared at a time. Commands are rendered on the thread that also serves requests. */
 const BATCH_PREPARED_MAX = 8;
 
-export class Slots {
+export class SlotAllocator {
   /** Jobs that are being prepared, whose slots the executor does not count yet. */
   private readonly preparing = new Set<TrackedJob>();
   private readonly inBatch = new Set<TrackedJob>();
 
   constructor(
-    private readonly deps: { queue: JobQueue<TrackedJob>; executor: Executor },
+    private readonly deps: { queue: JobQueue<TrackedJob>; executor: JobExecutor },
     private readonly options: { batchSlots: number },
   ) {}
 
   /** Dequeues the next job that fits. Its slots are reserved until `prepared`, and its limits until `release`. */
-  take(takes: Intake['takes']): TrackedJob | undefined {
+  take(takes: JobStartGate['takes']): TrackedJob | undefined {
     if (takes === 'none' || this.deps.queue.size === 0) return undefined;
     const item =
       this.nextLocal(takes === 'all' ? LOCAL : UPLOADS) ?? (takes === 'all' ? this.nextInBatch() : undefined);
@@ -58,7 +58,7 @@ export class Slots {
     return free;
   }
 
-  private nextLocal(lanes: readonly Lane[]): TrackedJob | undefined {
+  private nextLocal(lanes: readonly JobSlotKind[]): TrackedJob | undefined {
     const { free } = this;
     const item = free > 0 ? this.deps.queue.peek(lanes) : undefined;
     if (item === undefined) return undefined;

@@ -2,7 +2,7 @@
 
 type Kind = 'job' | 'blob' | 'dataset';
 
-export class Waiters {
+export class WaitingJobIndex {
   private readonly byTarget = new Map<string, Set<string>>();
   private readonly targets = new Map<string, string[]>();
   private readonly fetching = new Set<string>();

@@ -4,22 +4,22 @@
  * routing that job reaches it.
  */
 import { ParseContext } from '../../toolbox/cheetah/context.js';
-import { unsupported } from '../../toolbox/cheetah/errors.js';
+import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
 import { ExpressionParser } from '../../toolbox/cheetah/expression.js';
 import { Lexer } from '../../toolbox/cheetah/lexer.js';
 import { compileExpression, isBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
-import { Dict, Float, numeric, PyObject, type Value } from '../../toolbox/cheetah/values.js';
-import { type Place, type Problems, waitsFor } from './problems.js';
+import { Dict, Float, PyObject, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
+import { type RoutingFileLocation, type RoutingProblemCollector, routingBlockedError } from './problems.js';
 import { isMapping } from './source.js';
 
 const LIMITS = { stepsMax: 20_000, valueUnitsMax: 65_536, builtUnitsMax: 1_000_000 };
 const HINT =
-  'Rewrite it as a single expression that uses the names listed in docs/ROUTING.md, or override it in a later file.';
+  'Rewrite it as a single expression that uses the names listed in docs/tools/routing.md, or override it in a later file.';
 
-export type Lookup = (name: string) => Value | undefined;
+export type ExpressionNameLookup = (name: string) => PyValue | undefined;
 
 /** The names that an expression may read; with each object, the attributes that it has. */
-export type Vocabulary = ReadonlyMap<string, readonly string[] | undefined>;
+export type AllowedExpressionNames = ReadonlyMap<string, readonly string[] | undefined>;
 
 interface NameRead {
   name: string;
@@ -27,14 +27,15 @@ interface NameRead {
 }
 
 /** Resolves names lazily, and hides the interpreter's stubs of `os` and `sys`, which do not describe a real machine. */
-class LazyNames extends Map<string, Value> {
-  constructor(private readonly lookup: Lookup) {
+class LazyNames extends Map<string, PyValue> {
+  constructor(private readonly lookup: ExpressionNameLookup) {
     super();
   }
 
-  override get(name: string): Value | undefined {
+  override get(name: string): PyValue | undefined {
     const found = this.lookup(name);
-    if (found === undefined && !isBuiltin(name)) throw unsupported(`it uses ${name}, which is not available`);
+    if (found === undefined && !isBuiltin(name))
+      throw unsupportedConstructError(`it uses ${name}, which is not available`);
     return found;
   }
 }
@@ -42,17 +43,18 @@ class LazyNames extends Map<string, Value> {
 /**
  * A partial emulation of a Galaxy object. Missing attributes throw, so that `getattr` cannot silently use its default.
  */
-export class Thing extends PyObject {
+export class PartialGalaxyObject extends PyObject {
   constructor(
     readonly typeName: string,
-    private readonly lookup: Lookup,
+    private readonly lookup: ExpressionNameLookup,
   ) {
     super();
   }
 
-  attribute(name: string): Value {
+  attribute(name: string): PyValue {
     const found = this.lookup(name);
-    if (found === undefined) throw unsupported(`it uses ${this.typeName}.${name}, which is not available`);
+    if (found === undefined)
+      throw unsupportedConstructError(`it uses ${this.typeName}.${name}, which is not available`);
     return found;
   }
 }
@@ -60,62 +62,69 @@ export class Thing extends PyObject {
 /**
  * Converts data to a fresh interpreter value, so that expressions cannot affect later jobs. With `whole`, 4 is an int.
  */
-export function pythonValue(value: unknown, whole = false): Value {
+export function toInterpreterValue(value: unknown, whole = false): PyValue {
   if (typeof value === 'string' || typeof value === 'boolean') return value;
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   if (typeof value === 'number') return whole && Number.isSafeInteger(value) ? value : new Float(value);
-  if (Array.isArray(value)) return value.map((item) => pythonValue(item, whole));
+  if (Array.isArray(value)) return value.map((item) => toInterpreterValue(item, whole));
   if (!isMapping(value)) return null;
-  return new Dict(Object.entries(value).map(([key, item]) => [key, pythonValue(item, whole)]));
+  return new Dict(Object.entries(value).map(([key, item]) => [key, toInterpreterValue(item, whole)]));
 }
 
-export class Code {
+export class RoutingExpression {
   private names: NameRead[] | undefined;
 
   private constructor(
-    readonly place: Place,
+    readonly place: RoutingFileLocation,
     /** The expression's key in the routing file, such as `cores`, `if` or `env JAVA_OPTS`. */
     readonly field: string,
     readonly source: string,
     private readonly body:
-      | { value: Value }
-      | { python: string; run: (lookup: Lookup) => Value }
+      | { value: PyValue }
+      | { python: string; run: (lookup: ExpressionNameLookup) => PyValue }
       | { level: 'waits' | 'error'; refusal: string },
   ) {}
 
-  static expression(place: Place, field: string, source: string): Code {
-    if (/^\d{1,15}$/.test(source)) return new Code(place, field, source, { value: Number(source) });
+  static expression(place: RoutingFileLocation, field: string, source: string): RoutingExpression {
+    if (/^\d{1,15}$/.test(source)) return new RoutingExpression(place, field, source, { value: Number(source) });
     const python = oneStatement(source);
-    return python === undefined ? Code.block(place, field, source) : Code.compiled(place, field, source, python);
+    return python === undefined
+      ? RoutingExpression.block(place, field, source)
+      : RoutingExpression.compiled(place, field, source, python);
   }
 
   /** Compiles a text value as an f-string, as TPV does. */
-  static text(place: Place, field: string, source: string): Code {
-    if (!/[{}\\]/.test(source)) return new Code(place, field, source, { value: source });
+  static text(place: RoutingFileLocation, field: string, source: string): RoutingExpression {
+    if (!/[{}\\]/.test(source)) return new RoutingExpression(place, field, source, { value: source });
     // The extra space separates a trailing quote in the text from the closing quotes.
-    return Code.compiled(place, field, source, `f'''${source} '''[:-1]`);
+    return RoutingExpression.compiled(place, field, source, `f'''${source} '''[:-1]`);
   }
 
-  static block(place: Place, field: string, source: string): Code {
-    return new Code(place, field, source, {
+  static block(place: RoutingFileLocation, field: string, source: string): RoutingExpression {
+    return new RoutingExpression(place, field, source, {
       level: 'waits',
       refusal: `is a block of Python code, which is not supported. ${HINT}`,
     });
   }
 
-  private static compiled(place: Place, field: string, source: string, python: string): Code {
+  private static compiled(
+    place: RoutingFileLocation,
+    field: string,
+    source: string,
+    python: string,
+  ): RoutingExpression {
     try {
       const compiled = compileExpression(python, { file: place.file, line: 1 });
-      const run = (lookup: Lookup) => compiled.evaluate(new LazyNames(lookup), LIMITS);
-      return new Code(place, field, source, { python, run });
+      const run = (lookup: ExpressionNameLookup) => compiled.evaluate(new LazyNames(lookup), LIMITS);
+      return new RoutingExpression(place, field, source, { python, run });
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
       return error.fault === 'syntax'
-        ? new Code(place, field, source, {
+        ? new RoutingExpression(place, field, source, {
             level: 'error',
             refusal: `is not a valid expression: ${error.reason}. ${HINT}`,
           })
-        : new Code(place, field, source, {
+        : new RoutingExpression(place, field, source, {
             level: 'waits',
             refusal: `uses unsupported Python: ${error.reason}. ${HINT}`,
           });
@@ -124,9 +133,9 @@ export class Code {
 
   /**
    * Evaluates the expression.
-   * @throws `Halt`
+   * @throws `RoutingAbort`
    */
-  value(lookup: Lookup): Value {
+  value(lookup: ExpressionNameLookup): PyValue {
     const { body } = this;
     if ('value' in body) return body.value;
     if ('refusal' in body) throw this.halt(body.refusal);
@@ -140,17 +149,17 @@ export class Code {
 
   /**
    * Evaluates the expression to a non-negative number or None.
-   * @throws `Halt`
+   * @throws `RoutingAbort`
    */
-  figure(lookup: Lookup): Value {
+  figure(lookup: ExpressionNameLookup): PyValue {
     const value = this.value(lookup);
-    const number = Number(numeric(value));
+    const number = Number(toJsNumber(value));
     if (value === null || (number >= 0 && number < 2 ** 31)) return value;
     throw this.halt('must evaluate to a number from 0 to 2,147,483,647.');
   }
 
   halt(clause: string) {
-    return waitsFor(this.place, `\`${this.field}\` ${clause}`);
+    return routingBlockedError(this.place, `\`${this.field}\` ${clause}`);
   }
 
   /** Whether the expression reads a resource field, either by name or as an attribute of the entity. */
@@ -166,7 +175,7 @@ export class Code {
   }
 
   /** Reports the problems that can be detected without evaluating the expression for a job. */
-  check(vocabulary: Vocabulary, problems: Problems): void {
+  check(vocabulary: AllowedExpressionNames, problems: RoutingProblemCollector): void {
     const { body } = this;
     if ('refusal' in body) problems.add(body.level, this.place, `\`${this.field}\` ${body.refusal}`);
     const unknown = unknownNames(this.namesRead(), vocabulary).join(', ');
@@ -215,7 +224,7 @@ function namesIn(python: string): NameRead[] {
   return read.filter(({ name }) => !own.has(name));
 }
 
-function unknownNames(read: readonly NameRead[], vocabulary: Vocabulary): string[] {
+function unknownNames(read: readonly NameRead[], vocabulary: AllowedExpressionNames): string[] {
   const unknown = read.filter(({ name, attribute }) => {
     if (!vocabulary.has(name)) return !isBuiltin(name);
     return attribute !== undefined && vocabulary.get(name)?.includes(attribute) === false;

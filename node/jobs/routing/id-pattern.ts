@@ -3,30 +3,30 @@
  * full Tool Shed ids, but a local tool may have only its short id and version (tool-address.ts). The missing part is
  * taken from keys that contain the tool's literal full id; if there are none, the repository is guessed.
  */
-import { BoundedPattern, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
-import { toolAddress } from '../../toolbox/tool-address.js';
+import { InvalidPatternError, StepBudget, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import { parseShedToolId } from '../../toolbox/tool-address.js';
 
 const STEPS_MAX = 100_000;
 
-export class IdPattern {
-  private readonly pattern: BoundedPattern;
+export class TpvIdPattern {
+  private readonly pattern: StepLimitedRegex;
   /** The pattern's literal prefix, which rules out most of thousands of patterns without running them. */
   private readonly start: string;
 
-  /** @throws `PatternRefused` if the pattern is invalid or unsupported */
+  /** @throws `InvalidPatternError` if the pattern is invalid or unsupported */
   constructor(source: string) {
-    this.pattern = new BoundedPattern(source);
+    this.pattern = new StepLimitedRegex(source);
     this.start = source.includes('|') ? '' : (/^[\w/@-]*(?![?*{])/.exec(source)?.[0] ?? '');
   }
 
-  /** @throws `PatternExhausted` if matching exceeds the step limit */
+  /** @throws `PatternStepLimitError` if matching exceeds the step limit */
   matches(text: string): boolean {
-    return text.startsWith(this.start) && this.pattern.match(text, new Effort(STEPS_MAX)) !== undefined;
+    return text.startsWith(this.start) && this.pattern.match(text, new StepBudget(STEPS_MAX)) !== undefined;
   }
 }
 
 /** Maps each short tool id to the full Tool Shed ids (without version) that appear literally in the keys. */
-export function addressesIn(keys: Iterable<string>): ReadonlyMap<string, readonly string[]> {
+export function indexToolShedIds(keys: Iterable<string>): ReadonlyMap<string, readonly string[]> {
   const addresses = new Map<string, string[]>();
   for (const key of keys) {
     const [, address, id] =
@@ -39,8 +39,8 @@ export function addressesIn(keys: Iterable<string>): ReadonlyMap<string, readonl
   return addresses;
 }
 
-export class ToolPattern {
-  private readonly whole: IdPattern;
+export class TpvToolPattern {
+  private readonly whole: TpvIdPattern;
   /** Patterns for the short form `ID/VERSION`. Undefined if the key is not a Tool Shed id or cannot be shortened. */
   private readonly short: ShortPatterns | undefined;
   /** Patterns for the short form `ID/VERSION`, for a key of the form `.*OWNER/REPOSITORY/…`. */
@@ -51,14 +51,14 @@ export class ToolPattern {
   readonly isForRepository: boolean;
 
   /**
-   * @param addresses the known Tool Shed ids, from `addressesIn`
-   * @throws `PatternRefused` if the pattern is invalid
+   * @param addresses the known Tool Shed ids, from `indexToolShedIds`
+   * @throws `InvalidPatternError` if the pattern is invalid
    */
   constructor(
     source: string,
     private readonly addresses: ReadonlyMap<string, readonly string[]> = new Map(),
   ) {
-    this.whole = new IdPattern(source);
+    this.whole = new TpvIdPattern(source);
     const parts = /^[^/]+\/repos\/[^/]+\/([^/]+)(?:\/(.*))?$/.exec(source);
     this.short = parts ? shortPatterns(parts[1] ?? '', parts[2] ?? '') : undefined;
     const tail = parts ? null : /^\.\*\/?[\w-]+\/([\w-]+)\/(.+)$/.exec(source);
@@ -67,10 +67,10 @@ export class ToolPattern {
     this.isForRepository = (this.short ?? this.fromOwner)?.named !== undefined;
   }
 
-  /** @throws `PatternExhausted` if matching exceeds the step limit */
+  /** @throws `PatternStepLimitError` if matching exceeds the step limit */
   matches({ id, version }: { id: string; version: string }): boolean {
     if (this.whole.matches(id)) return true;
-    const address = toolAddress(id);
+    const address = parseShedToolId(id);
     if (address) return this.whole.matches(address.id);
     const known = this.addresses.get(id) ?? [];
     if (known.some((one) => this.whole.matches(`${one}/${version}`))) return true;
@@ -84,29 +84,29 @@ export class ToolPattern {
 
   /** Whether a match is only a guess, based on the tool's name resembling the repository's. */
   guesses({ id }: { id: string }): boolean {
-    return this.isForRepository && !this.addresses.has(id) && !toolAddress(id);
+    return this.isForRepository && !this.addresses.has(id) && !parseShedToolId(id);
   }
 }
 
 interface ShortPatterns {
-  tool: IdPattern;
+  tool: TpvIdPattern;
   /**
    * For a key that covers a whole repository, matches the tools named after it, such as `picard_SortSam` for `picard`.
    */
-  named?: IdPattern;
+  named?: TpvIdPattern;
 }
 
 function shortPatterns(repository: string, rest: string): ShortPatterns | undefined {
   // Treat a pattern that matches a nonsense name as matching every name.
-  const matchesAll = (pattern: IdPattern) => ['\0/', 'qzxjq/'].some((name) => pattern.matches(name));
+  const matchesAll = (pattern: TpvIdPattern) => ['\0/', 'qzxjq/'].some((name) => pattern.matches(name));
   try {
-    const tool = new IdPattern(rest);
-    if (!matchesAll(new IdPattern(/^(?:\[[^\]]*\]|\([^)]*\)|[^/])*/.exec(rest)?.[0] ?? ''))) return { tool };
-    const named = new IdPattern(`(?i)(?:${repository})[_/]`);
+    const tool = new TpvIdPattern(rest);
+    if (!matchesAll(new TpvIdPattern(/^(?:\[[^\]]*\]|\([^)]*\)|[^/])*/.exec(rest)?.[0] ?? ''))) return { tool };
+    const named = new TpvIdPattern(`(?i)(?:${repository})[_/]`);
     return matchesAll(named) ? undefined : { tool, named };
   } catch (error) {
     // The key cannot be split if a bracket spans several of its path segments.
-    if (error instanceof PatternRefused) return undefined;
+    if (error instanceof InvalidPatternError) return undefined;
     throw error;
   }
 }

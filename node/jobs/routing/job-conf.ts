@@ -1,46 +1,55 @@
 /** Parses the runners, environments and tool mappings of Galaxy's job_conf.yml. See also limits-and-fairness.ts. */
 import { z } from 'zod';
-import { toolKey } from './claims.js';
-import { misspelling } from './keys.js';
-import type { Place, Problems, RoutingProblem } from './problems.js';
-import { envList, paramsOf, resubmitItem, unusedText } from './settings.js';
-import { entries, isMapping, issueText, partOf, type Source, scalar, section, words } from './source.js';
-import type { Runners, Target } from './target.js';
+import { findMisspeltKey } from './keys.js';
+import { toJobConfToolKey } from './limits-and-fairness.js';
+import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
+import { environmentParamsSchema, envListSchema, ignoredKeysMessage, resubmitItemSchema } from './settings.js';
+import {
+  formatRoutingSchemaError,
+  getYamlSection,
+  getYamlSectionEntries,
+  isMapping,
+  nestedYamlSource,
+  type RoutingYamlSource,
+  yamlNameListSchema,
+  yamlScalarSchema,
+} from './source.js';
+import type { RoutingTarget, RunnerKindsByName } from './target.js';
 
-export type Environment = { id: string; place: Place; tags: readonly string[] } & (
-  | { is: 'plain'; target: Target }
+export type JobConfEnvironment = { id: string; place: RoutingFileLocation; tags: readonly string[] } & (
+  | { is: 'plain'; target: RoutingTarget }
   /** A TPV dispatcher. `files` holds paths and URLs as written, or rules that are inline in job_conf. */
-  | { is: 'tpv'; files: (string | Source)[] }
+  | { is: 'tpv'; files: (string | RoutingYamlSource)[] }
   | { is: 'held'; problem: RoutingProblem }
 );
 
 /** A reference to an environment by id or tag, with its source location. */
-export interface Sending {
+export interface EnvironmentReference {
   environment: string;
-  place: Place;
+  place: RoutingFileLocation;
 }
 
 export interface JobConf {
-  runners: Runners;
-  environments: Environment[];
+  runners: RunnerKindsByName;
+  environments: JobConfEnvironment[];
   /** The default environment, if the file sets one. */
-  fallback: Sending | undefined;
+  fallback: EnvironmentReference | undefined;
   /**
-   * Tool mappings, keyed by `toolKey` or by `class NAME`. A problem in place of a mapping makes the tool's jobs wait.
+   * Tool mappings, keyed by `toJobConfToolKey` or by `class NAME`. A problem in place of a mapping makes the tool's jobs wait.
    */
-  tools: ReadonlyMap<string, Sending | RoutingProblem>;
+  tools: ReadonlyMap<string, EnvironmentReference | RoutingProblem>;
   /** A configuration error that could affect any tool. */
   broken: RoutingProblem | undefined;
 }
 
 const SECTIONS = new Set(['runners', 'execution', 'tools', 'limits', 'fairness', 'handling', 'dynamic', 'resources']);
-const runnerShape = z.object({ id: scalar, load: z.string(), drmaa_library_path: z.string().nullish() });
+const runnerShape = z.object({ id: yamlScalarSchema, load: z.string(), drmaa_library_path: z.string().nullish() });
 const environmentShape = z.object({
-  id: scalar,
-  runner: scalar.nullish(),
-  tags: words,
-  env: envList.optional(),
-  resubmit: z.preprocess((one) => (isMapping(one) ? [one] : one), z.array(resubmitItem).nullish()),
+  id: yamlScalarSchema,
+  runner: yamlScalarSchema.nullish(),
+  tags: yamlNameListSchema,
+  env: envListSchema.optional(),
+  resubmit: z.preprocess((one) => (isMapping(one) ? [one] : one), z.array(resubmitItemSchema).nullish()),
   params: z.record(z.string(), z.unknown()).nullish(),
 });
 const tpvFiles = z.preprocess(
@@ -48,43 +57,43 @@ const tpvFiles = z.preprocess(
   z.array(z.union([z.string().min(1), z.record(z.string(), z.unknown())])),
 );
 const toolShape = z.object({
-  id: scalar.nullish(),
-  class: scalar.nullish(),
-  environment: scalar.nullish(),
-  destination: scalar.nullish(),
+  id: yamlScalarSchema.nullish(),
+  class: yamlScalarSchema.nullish(),
+  environment: yamlScalarSchema.nullish(),
+  destination: yamlScalarSchema.nullish(),
   params: z.unknown().optional(),
 });
 const ENVIRONMENT_KEYS = new Set(Object.keys(environmentShape.shape));
 const TOOL_KEYS = new Set(Object.keys(toolShape.shape));
 const EXECUTION_KEYS = new Set(['default', 'environments']);
 
-export function readJobConf(source: Source, problems: Problems): JobConf {
+export function readJobConf(source: RoutingYamlSource, problems: RoutingProblemCollector): JobConf {
   const unused = Object.keys(source.data).filter((key) => !SECTIONS.has(key));
-  if (unused.length > 0) problems.add('note', source.place('the file'), unusedText(unused));
-  const execution = section(source, 'execution');
-  const environments = entries(execution, 'environments').map(({ key, value }) =>
-    readEnvironment(partOf(execution, isMapping(value) ? value : {}, 'environments', key), key, problems),
+  if (unused.length > 0) problems.add('note', source.place('the file'), ignoredKeysMessage(unused));
+  const execution = getYamlSection(source, 'execution');
+  const environments = getYamlSectionEntries(execution, 'environments').map(({ key, value }) =>
+    readEnvironment(nestedYamlSource(execution, isMapping(value) ? value : {}, 'environments', key), key, problems),
   );
-  const named = scalar.safeParse(execution.data.default).data;
+  const named = yamlScalarSchema.safeParse(execution.data.default).data;
   const fallback = named ? { environment: named, place: execution.place('the default', 'default') } : undefined;
   const runners = readRunners(source, problems);
   const { tools, broken } = readTools(source, problems);
-  const typo = misspelling(unused, SECTIONS) ?? misspelling(Object.keys(execution.data), EXECUTION_KEYS);
+  const typo = findMisspeltKey(unused, SECTIONS) ?? findMisspeltKey(Object.keys(execution.data), EXECUTION_KEYS);
   const misspelt = typo === undefined ? undefined : problems.add('error', source.place('the file'), typo);
   return { runners, environments, fallback, tools, broken: broken ?? misspelt };
 }
 
-function readRunners(source: Source, problems: Problems): Runners {
-  const runners = new Map<string, NonNullable<ReturnType<Runners['get']>>>([
+function readRunners(source: RoutingYamlSource, problems: RoutingProblemCollector): RunnerKindsByName {
+  const runners = new Map<string, NonNullable<ReturnType<RunnerKindsByName['get']>>>([
     ['local', 'local'],
     ['slurm', 'slurm'],
     ['drmaa', 'drmaa'],
   ]);
-  for (const { key, value } of entries(source, 'runners')) {
+  for (const { key, value } of getYamlSectionEntries(source, 'runners')) {
     const place = source.place(`runner ${key}`, 'runners', key);
     const parsed = runnerShape.safeParse(value);
     if (!parsed.success) {
-      problems.add('error', place, issueText(parsed.error));
+      problems.add('error', place, formatRoutingSchemaError(parsed.error));
       runners.set(String(key), { other: 'invalid' });
       continue;
     }
@@ -100,18 +109,22 @@ function readRunners(source: Source, problems: Problems): Runners {
   return runners;
 }
 
-function readEnvironment(source: Source, key: string | number, problems: Problems): Environment {
-  const id = scalar.safeParse(source.data.id).data ?? String(key);
+function readEnvironment(
+  source: RoutingYamlSource,
+  key: string | number,
+  problems: RoutingProblemCollector,
+): JobConfEnvironment {
+  const id = yamlScalarSchema.safeParse(source.data.id).data ?? String(key);
   const place = source.place(`environment ${id}`);
-  const about = { id, place, tags: words.safeParse(source.data.tags).data ?? [] };
-  const blocked = (level: 'error' | 'waits', message: string): Environment => ({
+  const about = { id, place, tags: yamlNameListSchema.safeParse(source.data.tags).data ?? [] };
+  const blocked = (level: 'error' | 'waits', message: string): JobConfEnvironment => ({
     ...about,
     is: 'held',
     problem: problems.add(level, place, message),
   });
   const parsed = environmentShape.safeParse(source.data);
-  if (!parsed.success) return blocked('error', issueText(parsed.error));
-  const typo = misspelling(Object.keys(source.data), ENVIRONMENT_KEYS);
+  if (!parsed.success) return blocked('error', formatRoutingSchemaError(parsed.error));
+  const typo = findMisspeltKey(Object.keys(source.data), ENVIRONMENT_KEYS);
   if (typo) return blocked('error', typo);
   const { runner, env, resubmit, params } = parsed.data;
   const others = Object.entries(source.data).filter(([name]) => !Object.hasOwn(environmentShape.shape, name));
@@ -120,7 +133,7 @@ function readEnvironment(source: Source, key: string | number, problems: Problem
   if (runner === 'dynamic') {
     const listed = all.tpv_config_files === undefined ? 'tpv_configs' : 'tpv_config_files';
     if (all.function !== 'map_tool_to_destination' || all[listed] === undefined) {
-      const rule = scalar.safeParse(all.function ?? all.type).data ?? '(unnamed)';
+      const rule = yamlScalarSchema.safeParse(all.function ?? all.type).data ?? '(unnamed)';
       return blocked(
         'waits',
         `The dynamic rule ${rule} is a Python function, which is not supported. Rewrite it as TPV rules.`,
@@ -128,12 +141,14 @@ function readEnvironment(source: Source, key: string | number, problems: Problem
     }
     const files = tpvFiles.safeParse(all[listed]);
     if (!files.success) return blocked('error', `${listed} must be a list of paths.`);
-    const parts = files.data.map((one, index) => (typeof one === 'string' ? one : partOf(source, one, listed, index)));
+    const parts = files.data.map((one, index) =>
+      typeof one === 'string' ? one : nestedYamlSource(source, one, listed, index),
+    );
     return { ...about, is: 'tpv', files: parts };
   }
-  const read = paramsOf.safeParse(all);
-  if (!read.success) return blocked('error', issueText(read.error));
-  if (read.data.unused.length > 0) problems.add('note', place, unusedText(read.data.unused));
+  const read = environmentParamsSchema.safeParse(all);
+  if (!read.success) return blocked('error', formatRoutingSchemaError(read.error));
+  if (read.data.unused.length > 0) problems.add('note', place, ignoredKeysMessage(read.data.unused));
   const items = (resubmit ?? []).map((item, index) => ({
     ...item,
     place: source.place(place.entity, 'resubmit', index),
@@ -148,17 +163,17 @@ function readEnvironment(source: Source, key: string | number, problems: Problem
   return { ...about, is: 'plain', target };
 }
 
-function readTools(source: Source, problems: Problems): Pick<JobConf, 'tools' | 'broken'> {
-  const tools = new Map<string, Sending | RoutingProblem>();
+function readTools(source: RoutingYamlSource, problems: RoutingProblemCollector): Pick<JobConf, 'tools' | 'broken'> {
+  const tools = new Map<string, EnvironmentReference | RoutingProblem>();
   let broken: RoutingProblem | undefined;
-  for (const { key, value } of entries(source, 'tools')) {
+  for (const { key, value } of getYamlSectionEntries(source, 'tools')) {
     const { id, class: kind } = toolShape.pick({ id: true, class: true }).safeParse(value).data ?? {};
-    const name = id ? toolKey(id) : kind && `class ${kind}`;
+    const name = id ? toJobConfToolKey(id) : kind && `class ${kind}`;
     const place = source.place(id ? `tool ${id}` : name || 'an entry of tools', 'tools', key);
     const parsed = toolShape.safeParse(value);
-    const typo = isMapping(value) && misspelling(Object.keys(value), TOOL_KEYS);
+    const typo = isMapping(value) && findMisspeltKey(Object.keys(value), TOOL_KEYS);
     if (!name) broken = problems.add('error', place, 'The entry has neither an id nor a class. Add one of them.');
-    else if (!parsed.success) tools.set(name, problems.add('error', place, issueText(parsed.error)));
+    else if (!parsed.success) tools.set(name, problems.add('error', place, formatRoutingSchemaError(parsed.error)));
     else if (typo) tools.set(name, problems.add('error', place, typo));
     else if (parsed.data.params)
       problems.add('note', place, 'This entry is ignored, because matching on params is not supported.');

@@ -4,12 +4,12 @@ import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { decodeText } from '../../../protocol/runtime/text/text-file.js';
-import type { RoutingDefaults } from './facts.js';
-import { type Environment, readJobConf } from './job-conf.js';
-import { isAddress, planOf } from './plan.js';
-import { Problems, routingErrors } from './problems.js';
-import { Routing } from './routing.js';
-import { isMapping, parseSource, type Source, section } from './source.js';
+import { type JobConfEnvironment, readJobConf } from './job-conf.js';
+import { buildRoutingPlan, isUrlString } from './plan.js';
+import { RoutingProblemCollector, routingErrors } from './problems.js';
+import { JobRoutingRules } from './routing.js';
+import { getYamlSection, isMapping, parseRoutingYaml, type RoutingYamlSource } from './source.js';
+import type { RoutingDefaults } from './types.js';
 
 const FILE_BYTES_MAX = 16 * 2 ** 20;
 
@@ -17,28 +17,28 @@ const FILE_BYTES_MAX = 16 * 2 ** 20;
 export async function loadRouting(
   options: { jobConf: string | null; tpv: readonly string[] },
   defaults: RoutingDefaults,
-): Promise<Routing> {
-  if (options.jobConf === null && options.tpv.length === 0) return Routing.none(defaults);
-  const problems = new Problems();
-  const source = options.jobConf === null ? parseSource('jobs.conf', '') : jobConfIn(await read(options.jobConf));
+): Promise<JobRoutingRules> {
+  if (options.jobConf === null && options.tpv.length === 0) return JobRoutingRules.none(defaults);
+  const problems = new RoutingProblemCollector();
+  const source = options.jobConf === null ? parseRoutingYaml('jobs.conf', '') : jobConfIn(await read(options.jobConf));
   const conf = readJobConf(source, problems);
-  const dispatchers = new Map<Environment, Source[]>();
+  const dispatchers = new Map<JobConfEnvironment, RoutingYamlSource[]>();
   for (const environment of conf.environments) {
-    if (environment.is !== 'tpv' || environment.files.some(isAddress)) continue;
-    const sources: Source[] = [];
+    if (environment.is !== 'tpv' || environment.files.some(isUrlString)) continue;
+    const sources: RoutingYamlSource[] = [];
     for (const file of environment.files)
       sources.push(typeof file === 'string' ? await read(resolveConfigPath(source.file, file)) : file);
     dispatchers.set(environment, sources);
   }
-  const tpv: Source[] = [];
+  const tpv: RoutingYamlSource[] = [];
   for (const file of options.tpv) tpv.push(await read(file));
-  return new Routing(planOf({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
+  return new JobRoutingRules(buildRoutingPlan({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
 }
 
 /** Returns the job configuration, which may be embedded in a galaxy.yml. */
-function jobConfIn(source: Source): Source {
+function jobConfIn(source: RoutingYamlSource): RoutingYamlSource {
   if (!isMapping(source.data.galaxy)) return source;
-  if (isMapping(source.data.galaxy.job_config)) return section(section(source, 'galaxy'), 'job_config');
+  if (isMapping(source.data.galaxy.job_config)) return getYamlSection(getYamlSection(source, 'galaxy'), 'job_config');
   throw routingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
 }
 
@@ -48,17 +48,17 @@ function resolveConfigPath(jobConf: string, file: string): string {
   return !existsSync(near) && existsSync(above) ? above : near;
 }
 
-async function read(file: string): Promise<Source> {
+async function read(file: string): Promise<RoutingYamlSource> {
   const refuse = (reason: string, cause?: unknown) => routingErrors('unreadable', { file, reason }, { cause });
   const failed = (cause: NodeJS.ErrnoException) => {
     throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
   };
-  if (isAddress(file)) throw refuse('URLs are not supported, so download the file and use its local path');
+  if (isUrlString(file)) throw refuse('URLs are not supported, so download the file and use its local path');
   const found = await stat(file).catch(failed);
   // Reading a pipe could block forever.
   if (!found.isFile()) throw refuse('it is not a regular file');
   if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
   const decoded = decodeText(await readFile(file).catch(failed));
   if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
-  return parseSource(file, decoded.text);
+  return parseRoutingYaml(file, decoded.text);
 }

@@ -1,5 +1,5 @@
 /** A size-limited cache of computed values that evicts the oldest entry. */
-export class Memo<T> {
+export class BoundedMemoCache<T> {
   private readonly known = new Map<string, { value: T }>();
 
   constructor(private readonly entriesMax = 20_000) {}

@@ -3,7 +3,7 @@
  * destination's resources, so that Slurm receives each once and the tool sees its real allocation.
  */
 
-export interface Specification {
+export interface NativeSpecification {
   cores: number | undefined;
   /** Requested memory. Null stands for Slurm's 0, which means no limit. */
   memoryMb: number | null | undefined;
@@ -20,7 +20,7 @@ const INSPECTED = new Set(['nodes', 'gres', 'gpus', 'gpus-per-node']);
 const WORD = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+/g;
 
 /** Splits text into words like a shell, without expansion. Returns undefined if a quote is not closed. */
-export function splitWords(text: string): string[] | undefined {
+export function splitShellWords(text: string): string[] | undefined {
   if (text.replace(WORD, '').trim() !== '') return undefined;
   return (text.match(WORD) ?? []).map((word) =>
     word.replace(
@@ -32,8 +32,8 @@ export function splitWords(text: string): string[] | undefined {
 }
 
 /** Parses a `native_specification`. Returns a string that describes the problem if it is invalid. */
-export function readSpecification(text: string): Specification | string {
-  const words = splitWords(text);
+export function parseNativeSpecification(text: string): NativeSpecification | string {
+  const words = splitShellWords(text);
   if (!words) return 'has a quote that is not closed';
   const options = new Map<string, string>();
   const rest: string[] = [];
@@ -54,8 +54,10 @@ export function readSpecification(text: string): Specification | string {
     if (value !== undefined && parsed === undefined) problem ??= `has an invalid value in --${name}=${value}`;
     return parsed;
   };
-  const tasks = [read('ntasks', count), read('ntasks-per-node', count)].find((one) => one !== undefined);
-  const perTask = read('cpus-per-task', count);
+  const tasks = [read('ntasks', parseCoreCount), read('ntasks-per-node', parseCoreCount)].find(
+    (one) => one !== undefined,
+  );
+  const perTask = read('cpus-per-task', parseCoreCount);
   const [memoryMb, walltimeMs] = [read('mem', megabytes), read('time', slurmTimeMs)];
   const memoryPerCoreMb = read('mem-per-cpu', megabytes) || undefined;
   return (
@@ -70,7 +72,7 @@ export function readSpecification(text: string): Specification | string {
   );
 }
 
-export function count(text: string): number | undefined {
+export function parseCoreCount(text: string): number | undefined {
   return /^[1-9]\d{0,5}(\.0)?$/.test(text) ? Number(text) : undefined;
 }
 
@@ -91,7 +93,7 @@ function slurmTimeMs(text: string): number | undefined {
 }
 
 /** Parses a duration in Galaxy's HH:MM:SS format to milliseconds. */
-export function clockTimeMs(text: string): number | undefined {
+export function parseWalltimeMs(text: string): number | undefined {
   return /^\d+:\d+:\d+$/.test(text) ? slurmTimeMs(text) : undefined;
 }
 

@@ -1,46 +1,51 @@
 /** Combines all routing files into one plan, and validates it as far as possible without a job. */
-import { Claims } from './claims.js';
-import type { RoutingDefaults } from './facts.js';
-import type { Environment, JobConf, Sending } from './job-conf.js';
-import type { Place, Problems, RoutingProblem } from './problems.js';
-import { checkResubmit } from './resubmit.js';
-import type { Source } from './source.js';
-import { noSuchEnvironment, provisionOf, runnerOf } from './target.js';
+
+import type { EnvironmentReference, JobConf, JobConfEnvironment } from './job-conf.js';
+import { LimitAndFairnessRules } from './limits-and-fairness.js';
+import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
+import { validateResubmitRule } from './resubmit.js';
+import type { RoutingYamlSource } from './source.js';
+import { resolveRunnerKind, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
 import { TpvRules } from './tpv-rules.js';
+import type { RoutingDefaults } from './types.js';
 
 /** A job_conf environment with its TPV files loaded. */
-export type Stop =
-  | Exclude<Environment, { is: 'tpv' }>
-  | (Pick<Environment, 'id' | 'place' | 'tags'> & { is: 'tpv'; rules: TpvRules });
+export type LoadedEnvironment =
+  | Exclude<JobConfEnvironment, { is: 'tpv' }>
+  | (Pick<JobConfEnvironment, 'id' | 'place' | 'tags'> & { is: 'tpv'; rules: TpvRules });
 
-export interface Plan extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
+export interface RoutingPlan extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
   /** Environments, by id and by tag. */
-  stops: ReadonlyMap<string, readonly Stop[]>;
-  fallback: Sending | RoutingProblem;
-  claims: Claims;
+  stops: ReadonlyMap<string, readonly LoadedEnvironment[]>;
+  fallback: EnvironmentReference | RoutingProblem;
+  claims: LimitAndFairnessRules;
   problems: readonly RoutingProblem[];
 }
 
-export interface Files {
-  source: Source;
+export interface RoutingFiles {
+  source: RoutingYamlSource;
   conf: JobConf;
   /** The files of each TPV dispatcher. */
-  dispatchers: ReadonlyMap<Environment, readonly Source[]>;
+  dispatchers: ReadonlyMap<JobConfEnvironment, readonly RoutingYamlSource[]>;
   /** The TPV files from the option `jobs.tpv`. */
-  tpv: readonly Source[];
+  tpv: readonly RoutingYamlSource[];
 }
 
 /** Id of the environment that is created for `jobs.tpv` if job_conf has no TPV dispatcher. */
 const OWN_DISPATCHER = 'tpv_dispatcher';
 
-export function planOf({ source, conf, dispatchers, tpv }: Files, defaults: RoutingDefaults, problems: Problems): Plan {
-  const all = conf.environments.map((one): Stop => {
+export function buildRoutingPlan(
+  { source, conf, dispatchers, tpv }: RoutingFiles,
+  defaults: RoutingDefaults,
+  problems: RoutingProblemCollector,
+): RoutingPlan {
+  const all = conf.environments.map((one): LoadedEnvironment => {
     if (one.is !== 'tpv') return one;
-    const address = one.files.find(isAddress);
+    const address = one.files.find(isUrlString);
     if (address) return { ...one, is: 'held', problem: notFetched(address, one.place, problems) };
     return { ...one, rules: new TpvRules(one.place, [...(dispatchers.get(one) ?? []), ...tpv], problems) };
   });
-  let fallback: Plan['fallback'] | undefined = conf.fallback;
+  let fallback: RoutingPlan['fallback'] | undefined = conf.fallback;
   const [first] = tpv;
   if (first && !conf.environments.some(({ is }) => is === 'tpv')) {
     const place = first.place('the option jobs.tpv');
@@ -63,22 +68,22 @@ export function planOf({ source, conf, dispatchers, tpv }: Files, defaults: Rout
       ? { environment: all[0].id, place }
       : problems.add('error', place, 'There are several environments but no default. Add `default`.');
 
-  const stops = new Map<string, Stop[]>();
+  const stops = new Map<string, LoadedEnvironment[]>();
   for (const loaded of all) {
     for (const tag of loaded.tags) stops.set(tag, [...(stops.get(tag) ?? []), loaded]);
   }
   for (const loaded of all) stops.set(loaded.id, [loaded]);
-  const claims = new Claims(source, problems);
+  const claims = new LimitAndFairnessRules(source, problems);
   const plan = { ...conf, stops, fallback, claims, broken: conf.broken ?? claims.broken };
   check(plan, all, defaults, problems);
   return { ...plan, problems: problems.list() };
 }
 
-export function isAddress(file: string | Source): file is string {
+export function isUrlString(file: string | RoutingYamlSource): file is string {
   return typeof file === 'string' && /^[a-z][a-z0-9+.-]*:\/\//i.test(file);
 }
 
-function notFetched(address: string, place: Place, problems: Problems): RoutingProblem {
+function notFetched(address: string, place: RoutingFileLocation, problems: RoutingProblemCollector): RoutingProblem {
   // Strip credentials and the query from the URL, because the message is shown to users.
   const shown = address.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
   return problems.add(
@@ -89,14 +94,14 @@ function notFetched(address: string, place: Place, problems: Problems): RoutingP
 }
 
 function check(
-  plan: Omit<Plan, 'problems'>,
-  all: readonly Stop[],
+  plan: Omit<RoutingPlan, 'problems'>,
+  all: readonly LoadedEnvironment[],
   defaults: RoutingDefaults,
-  problems: Problems,
+  problems: RoutingProblemCollector,
 ): void {
-  const expect = (name: string | undefined, place: Place, among?: TpvRules) => {
+  const expect = (name: string | undefined, place: RoutingFileLocation, among?: TpvRules) => {
     if (!name || plan.stops.has(name) || among?.destinations.some(({ id }) => id === name)) return;
-    problems.add('error', place, noSuchEnvironment(name));
+    problems.add('error', place, unknownEnvironmentMessage(name));
   };
   for (const one of [plan.fallback, ...plan.tools.values()]) {
     if ('environment' in one) expect(one.environment, one.place);
@@ -104,17 +109,17 @@ function check(
   const known = new Set(plan.stops.keys());
   for (const loaded of all) {
     if (loaded.is === 'plain') {
-      const provision = provisionOf(loaded.target, plan.runners, defaults);
+      const provision = resolveTargetResources(loaded.target, plan.runners, defaults);
       if ('level' in provision) problems.add(provision.level, loaded.place, provision.message);
       for (const item of loaded.target.resubmit()) {
-        checkResubmit(item, item.place, problems);
+        validateResubmitRule(item, item.place, problems);
         expect(item.environment, item.place);
       }
     }
     if (loaded.is !== 'tpv') continue;
     for (const { id, place, broken, runner, params, limitTags } of loaded.rules.destinations) {
       for (const name of [id, ...(limitTags ?? [])]) known.add(name);
-      const kind = runnerOf(runner, params.get('native_specification')?.source ?? '', plan.runners);
+      const kind = resolveRunnerKind(runner, params.get('native_specification')?.source ?? '', plan.runners);
       if (!broken && typeof kind !== 'string') problems.add(kind.level, place, kind.message);
     }
     for (const item of new Set(loaded.rules.reachable.flatMap(({ resubmit }) => [...resubmit.values()]))) {
@@ -122,7 +127,7 @@ function check(
       const [condition, environment, delay] = [item.condition, item.environment, item.delay].map((code) =>
         code?.source.includes('{') ? undefined : code?.source,
       );
-      checkResubmit({ condition, environment, delay }, item.place, problems);
+      validateResubmitRule({ condition, environment, delay }, item.place, problems);
       expect(environment, item.place, loaded.rules);
     }
   }

@@ -14,13 +14,13 @@ export const routingErrors = defineErrors('routing', {
   },
 });
 
-export interface Place {
+export interface RoutingFileLocation {
   file: string;
   line?: number;
   entity: string;
 }
 
-export interface RoutingProblem extends Place {
+export interface RoutingProblem extends RoutingFileLocation {
   message: string;
   /**
    * `error`: invalid. `waits`: valid in Galaxy but unsupported. Both make the affected jobs wait; a `note` does not.
@@ -28,36 +28,36 @@ export interface RoutingProblem extends Place {
   level: 'error' | 'waits' | 'note';
 }
 
-export function placeText({ file, line, entity }: Place): string {
+export function formatRoutingLocation({ file, line, entity }: RoutingFileLocation): string {
   return `${entity} (${file}${line === undefined ? '' : `:${line}`})`;
 }
 
-export function problemText(problem: Place & { message: string }): string {
-  return `${placeText(problem)}: ${problem.message}`;
+export function formatRoutingProblem(problem: RoutingFileLocation & { message: string }): string {
+  return `${formatRoutingLocation(problem)}: ${problem.message}`;
 }
 
 /**
  * Aborts routing for a job; caught in routing.ts. Not an `Error`, because capturing a stack trace for each of 100,000
  * waiting jobs would cost more than routing them.
  */
-export class Halt {
+export class RoutingAbort {
   constructor(
     readonly is: 'waits' | 'fails',
     readonly reason: string,
   ) {}
 }
 
-export function waitsFor(place: Place, message: string): Halt {
-  return new Halt('waits', problemText({ ...place, message }));
+export function routingBlockedError(place: RoutingFileLocation, message: string): RoutingAbort {
+  return new RoutingAbort('waits', formatRoutingProblem({ ...place, message }));
 }
 
-export class Problems {
+export class RoutingProblemCollector {
   private readonly found = new Map<string, RoutingProblem>();
 
   /** Records a problem. Duplicates, such as one inherited by many entities, are reported once. */
-  add(level: RoutingProblem['level'], place: Place, message: string): RoutingProblem {
+  add(level: RoutingProblem['level'], place: RoutingFileLocation, message: string): RoutingProblem {
     const problem = { ...place, message, level };
-    this.found.set(problemText(problem), problem);
+    this.found.set(formatRoutingProblem(problem), problem);
     return problem;
   }
 

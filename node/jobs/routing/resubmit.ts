@@ -1,26 +1,29 @@
 /** Decides whether to resubmit a failed job. The first matching entry in its environment's `resubmit` list applies. */
-import { Float, truth, type Value } from '../../toolbox/cheetah/values.js';
-import type { Failure } from '../destination.js';
-import { Code, type Vocabulary } from './code.js';
-import type { Ended } from './facts.js';
-import { type Place, type Problems, placeText } from './problems.js';
+import { Float, isTruthy, type PyValue } from '../../toolbox/cheetah/values.js';
+import type { RunFailureReason } from '../destination.js';
+import { type AllowedExpressionNames, RoutingExpression } from './code.js';
+import { formatRoutingLocation, type RoutingFileLocation, type RoutingProblemCollector } from './problems.js';
 import type { ResubmitItem } from './settings.js';
-import type { Target } from './target.js';
-import { numberOf } from './tpv-names.js';
+import type { RoutingTarget } from './target.js';
+import { interpreterValueToNumber } from './tpv-names.js';
+import type { FailedRunInfo } from './types.js';
 
 /** Maximum number of resubmissions per job. Galaxy has no limit, so a condition without `attempt` loops forever. */
 export const RESUBMITS_MAX = 10;
 const DELAY_MAX_MS = 24 * 3_600_000;
 
-const WHY: Record<Failure, string> = {
+const WHY: Record<RunFailureReason, string> = {
   memory_limit_reached: 'it ran out of memory',
   walltime_reached: 'it ran out of time',
   tool_detected_failure: 'its tool reported a failure',
   unknown_error: 'it failed for an unknown reason',
 };
 
-function namesOf({ failure, secondsRunning, secondsSinceQueued }: Ended, attempt: number): Map<string, Value> {
-  return new Map<string, Value>([
+function namesOf(
+  { failure, secondsRunning, secondsSinceQueued }: FailedRunInfo,
+  attempt: number,
+): Map<string, PyValue> {
+  return new Map<string, PyValue>([
     ...Object.keys(WHY).map((name) => [name, name === failure] as const),
     ['any_failure', true],
     ['any_potential_job_failure', true],
@@ -30,21 +33,25 @@ function namesOf({ failure, secondsRunning, secondsSinceQueued }: Ended, attempt
   ]);
 }
 
-const VOCABULARY: Vocabulary = new Map(
+const VOCABULARY: AllowedExpressionNames = new Map(
   [...namesOf({ failure: 'unknown_error', secondsRunning: 0, secondsSinceQueued: 0 }, 1).keys()].map((name) => [
     name,
     undefined,
   ]),
 );
 
-export function checkResubmit(item: ResubmitItem, place: Place, problems: Problems): void {
+export function validateResubmitRule(
+  item: ResubmitItem,
+  place: RoutingFileLocation,
+  problems: RoutingProblemCollector,
+): void {
   for (const field of ['condition', 'delay'] as const) {
     const source = item[field];
-    if (source) Code.expression(place, `resubmit ${field}`, source).check(VOCABULARY, problems);
+    if (source) RoutingExpression.expression(place, `resubmit ${field}`, source).check(VOCABULARY, problems);
   }
 }
 
-export interface Again {
+export interface ResubmitDecision {
   environment: string | undefined;
   delayMs: number;
   reason: string;
@@ -52,18 +59,25 @@ export interface Again {
 
 /**
  * Returns the resubmission for a failed run, if a rule matches. `attempt` is that run's 1-based number.
- * @throws `Halt`
+ * @throws `RoutingAbort`
  */
-export function again(target: Target, ended: Ended, attempt: number): Again | undefined {
+export function evaluateResubmitRules(
+  target: RoutingTarget,
+  ended: FailedRunInfo,
+  attempt: number,
+): ResubmitDecision | undefined {
   const names = namesOf(ended, attempt);
   const lookup = (name: string) => names.get(name);
   for (const { place, condition, environment, delay } of target.resubmit()) {
-    if (condition && !truth(Code.expression(place, 'resubmit condition', condition).value(lookup))) continue;
-    const seconds = delay ? numberOf(Code.expression(place, 'resubmit delay', delay).figure(lookup)) : 0;
+    if (condition && !isTruthy(RoutingExpression.expression(place, 'resubmit condition', condition).value(lookup)))
+      continue;
+    const seconds = delay
+      ? interpreterValueToNumber(RoutingExpression.expression(place, 'resubmit delay', delay).figure(lookup))
+      : 0;
     return {
       environment,
       delayMs: Math.min(DELAY_MAX_MS, Math.round((seconds ?? 0) * 1000)),
-      reason: `The job was resubmitted${environment ? ` to ${environment}` : ''} because ${WHY[ended.failure]}, as configured in ${placeText(place)}.`,
+      reason: `The job was resubmitted${environment ? ` to ${environment}` : ''} because ${WHY[ended.failure]}, as configured in ${formatRoutingLocation(place)}.`,
     };
   }
   return undefined;

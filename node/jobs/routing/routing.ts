@@ -1,40 +1,40 @@
 /**
  * This folder decides where a job runs and with which resources, from the administrator's job_conf.yml and TPV files
- * (docs/ROUTING.md).
+ * (docs/tools/routing.md).
  *
- * `Routing` is deterministic and explains its steps, so only the resubmission state is stored with a job. Python code
+ * `JobRoutingRules` is deterministic and explains its steps, so only the resubmission state is stored with a job. Python code
  * blocks in the files are neither run nor ignored: a job that depends on one waits.
  */
-import { counted, inTime } from '../../../protocol/runtime/text/amounts.js';
-import type { Destination } from '../destination.js';
-import { toolKeys } from './claims.js';
-import type { Ended, JobFacts, Resubmitted, Route, RoutingDefaults } from './facts.js';
-import type { Plan, Stop } from './plan.js';
-import { Halt, placeText, type RoutingProblem, waitsFor } from './problems.js';
-import { again, RESUBMITS_MAX } from './resubmit.js';
-import { noSuchEnvironment, provisionOf, type Target } from './target.js';
-import { chooseByTpv } from './tpv-choice.js';
+import { formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import type { JobDestination } from '../destination.js';
+import { listJobConfToolKeys } from './limits-and-fairness.js';
+import type { LoadedEnvironment, RoutingPlan } from './plan.js';
+import { formatRoutingLocation, RoutingAbort, type RoutingProblem, routingBlockedError } from './problems.js';
+import { evaluateResubmitRules, RESUBMITS_MAX } from './resubmit.js';
+import { type RoutingTarget, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
+import { chooseTpvDestination } from './tpv-choice.js';
+import type { FailedRunInfo, JobRoutingInput, JobRoutingResult, ResubmissionState, RoutingDefaults } from './types.js';
 
-export type { Ended, JobFacts, Resubmitted, Route, RoutingDefaults } from './facts.js';
 export type { RoutingProblem } from './problems.js';
+export type { FailedRunInfo, JobRoutingInput, JobRoutingResult, ResubmissionState, RoutingDefaults } from './types.js';
 
 export interface Resubmission {
-  resubmitted: Resubmitted;
+  resubmitted: ResubmissionState;
   reason: string;
   /** Delay before the job runs again, from the resubmit entry's `delay`. */
   delayMs: number;
 }
 
-export class Routing {
+export class JobRoutingRules {
   /** Whether there are no routing files, so that every job gets the same destination. */
   readonly isEmpty: boolean;
   readonly problems: readonly RoutingProblem[];
   /** The destination that all jobs share when there are no routing files. */
-  readonly withoutRules: Destination;
+  readonly withoutRules: JobDestination;
 
   /** Use `loadRouting` or `none` to create an instance. */
   constructor(
-    private readonly plan: Plan | undefined,
+    private readonly plan: RoutingPlan | undefined,
     private readonly defaults: RoutingDefaults,
   ) {
     this.isEmpty = plan === undefined;
@@ -53,11 +53,11 @@ export class Routing {
     };
   }
 
-  static none(defaults: RoutingDefaults): Routing {
-    return new Routing(undefined, defaults);
+  static none(defaults: RoutingDefaults): JobRoutingRules {
+    return new JobRoutingRules(undefined, defaults);
   }
 
-  route(input: JobFacts): Route {
+  route(input: JobRoutingInput): JobRoutingResult {
     const { plan } = this;
     if (!plan)
       return {
@@ -70,7 +70,7 @@ export class Routing {
       const target = this.targetOf(plan, this.resolveUndecided(plan, input), steps);
       return { is: 'placed', destination: this.destinationOf(plan, input, target, steps), steps };
     } catch (error) {
-      if (!(error instanceof Halt)) throw error;
+      if (!(error instanceof RoutingAbort)) throw error;
       steps.push(`The job ${error.is}: ${error.reason}`);
       return { is: error.is, reason: error.reason, steps };
     }
@@ -80,7 +80,7 @@ export class Routing {
    * Decides whether to resubmit a failed run, given the input that it was routed with. Undefined if the failure is
    * final.
    */
-  resubmit(input: JobFacts, ended: Ended): Resubmission | undefined {
+  resubmit(input: JobRoutingInput, ended: FailedRunInfo): Resubmission | undefined {
     const { plan } = this;
     const { count = 0 } = input.resubmitted ?? {};
     if (!plan || count >= RESUBMITS_MAX) return undefined;
@@ -89,7 +89,7 @@ export class Routing {
       ran = this.resolveUndecided(plan, input);
       return nextResubmission(ran, this.targetOf(plan, ran, []), ended);
     } catch (error) {
-      if (!(error instanceof Halt)) throw error;
+      if (!(error instanceof RoutingAbort)) throw error;
       if (error.is === 'fails') return undefined;
       const resubmitted = { ...ran.resubmitted, count: count + 1, undecided: ended };
       return { resubmitted, reason: `Cannot decide whether to resubmit the job. ${error.reason}`, delayMs: 0 };
@@ -98,50 +98,55 @@ export class Routing {
 
   /**
    * Retries a resubmission decision that could not be made when the run failed.
-   * @throws `Halt`
+   * @throws `RoutingAbort`
    */
-  private resolveUndecided(plan: Plan, input: JobFacts): JobFacts {
+  private resolveUndecided(plan: RoutingPlan, input: JobRoutingInput): JobRoutingInput {
     if (!input.resubmitted?.undecided) return input;
     const { undecided, count, ...rest } = input.resubmitted;
     const before = { ...input, resubmitted: { ...rest, count: count - 1 } };
     const found = nextResubmission(before, this.targetOf(plan, before, []), undecided);
-    if (!found) throw new Halt('fails', `The job failed with ${undecided.failure}, and no rule resubmits it.`);
+    if (!found) throw new RoutingAbort('fails', `The job failed with ${undecided.failure}, and no rule resubmits it.`);
     return { ...input, resubmitted: found.resubmitted };
   }
 
   /**
    * Selects the job's environment or TPV destination, and explains the choice in `steps`.
-   * @throws `Halt`
+   * @throws `RoutingAbort`
    */
-  private targetOf(plan: Plan, input: JobFacts, steps: string[]): Target {
-    if (plan.broken) throw waitsFor(plan.broken, plan.broken.message);
+  private targetOf(plan: RoutingPlan, input: JobRoutingInput, steps: string[]): RoutingTarget {
+    if (plan.broken) throw routingBlockedError(plan.broken, plan.broken.message);
     const { count = 0, environment } = input.resubmitted ?? {};
     if (count > 0) steps.push(`This is attempt ${count + 1}${environment ? `, resubmitted to ${environment}` : ''}.`);
     const selected =
       (environment && pickEnvironment(plan, environment, input)) || mappedEnvironment(plan, input, steps);
-    if (selected.is === 'held') throw waitsFor(selected.problem, selected.problem.message);
+    if (selected.is === 'held') throw routingBlockedError(selected.problem, selected.problem.message);
     // A resubmission may also name a destination of the dispatcher that the job came through.
     const only = environment && !plan.stops.has(environment) ? environment : undefined;
     if (only && !(selected.is === 'tpv' && selected.rules.destinations.some(({ id }) => id === only))) {
-      throw new Halt('waits', `The job was resubmitted to ${only}. ${noSuchEnvironment(only)}`);
+      throw new RoutingAbort('waits', `The job was resubmitted to ${only}. ${unknownEnvironmentMessage(only)}`);
     }
-    if (selected.is === 'tpv') return chooseByTpv(selected.rules, input, this.defaults.cores, steps, only);
-    steps.push(`The job is routed to ${placeText(selected.place)}.`);
+    if (selected.is === 'tpv') return chooseTpvDestination(selected.rules, input, this.defaults.cores, steps, only);
+    steps.push(`The job is routed to ${formatRoutingLocation(selected.place)}.`);
     return selected.target;
   }
 
-  private destinationOf(plan: Plan, input: JobFacts, target: Target, steps: string[]): Destination {
-    const provision = provisionOf(target, plan.runners, this.defaults);
-    if ('level' in provision) throw waitsFor(target.place, provision.message);
+  private destinationOf(
+    plan: RoutingPlan,
+    input: JobRoutingInput,
+    target: RoutingTarget,
+    steps: string[],
+  ): JobDestination {
+    const provision = resolveTargetResources(target, plan.runners, this.defaults);
+    if ('level' in provision) throw routingBlockedError(target.place, provision.message);
     const { claims } = plan;
     const times = [provision.walltimeMs, claims.walltimeMs].filter((ms) => ms !== null);
     const walltimeMs = times.length > 0 ? Math.min(...times) : null;
     const claim = claims.claimOf(input, [target.id, ...target.tags]);
     const { cores, memoryMb, gpus, runner } = provision;
-    const gets = [counted(cores, 'core'), memoryMb && `${memoryMb} MB`, gpus && counted(gpus, 'GPU')];
+    const gets = [pluralise(cores, 'core'), memoryMb && `${memoryMb} MB`, gpus && pluralise(gpus, 'GPU')];
     const group = claim.group ? ` in the group ${claim.group.name}, whose weight is ${claim.group.weight}` : '';
     steps.push(
-      `The job runs ${runner === 'local' ? 'on this machine' : 'in Slurm'} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${inTime(walltimeMs)}` : ''}.`,
+      `The job runs ${runner === 'local' ? 'on this machine' : 'in Slurm'} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${formatDuration(walltimeMs)}` : ''}.`,
       `The job's priority is ${claim.priority}, and its owner's weight is ${claim.weight}${group}.`,
       ...claim.limits.map(({ say }) => `A limit applies: ${say}.`),
     );
@@ -151,11 +156,15 @@ export class Routing {
 
 /**
  * Computes the next resubmission. An entry without an environment reuses the job's previous one.
- * @throws `Halt`
+ * @throws `RoutingAbort`
  */
-function nextResubmission(input: JobFacts, target: Target, ended: Ended): Resubmission | undefined {
+function nextResubmission(
+  input: JobRoutingInput,
+  target: RoutingTarget,
+  ended: FailedRunInfo,
+): Resubmission | undefined {
   const count = (input.resubmitted?.count ?? 0) + 1;
-  const found = again(target, ended, count);
+  const found = evaluateResubmitRules(target, ended, count);
   if (!found) return undefined;
   const environment = found.environment || input.resubmitted?.environment;
   return { resubmitted: { count, ...(environment && { environment }) }, reason: found.reason, delayMs: found.delayMs };
@@ -163,22 +172,22 @@ function nextResubmission(input: JobFacts, target: Target, ended: Ended): Resubm
 
 /**
  * Returns the environment that job_conf maps the tool to, or the default.
- * @throws `Halt`
+ * @throws `RoutingAbort`
  */
-function mappedEnvironment(plan: Plan, input: JobFacts, steps: string[]): Stop {
-  const keys = [...toolKeys(input.tool), ...classesOf(input.tool).map((name) => `class ${name}`)];
+function mappedEnvironment(plan: RoutingPlan, input: JobRoutingInput, steps: string[]): LoadedEnvironment {
+  const keys = [...listJobConfToolKeys(input.tool), ...classesOf(input.tool).map((name) => `class ${name}`)];
   const mapping = keys.map((key) => plan.tools.get(key)).find((one) => one !== undefined) ?? plan.fallback;
-  if ('level' in mapping) throw waitsFor(mapping, mapping.message);
+  if ('level' in mapping) throw routingBlockedError(mapping, mapping.message);
   const selected = pickEnvironment(plan, mapping.environment, input);
-  if (!selected) throw waitsFor(mapping.place, noSuchEnvironment(mapping.environment));
-  steps.push(`The job is mapped to ${mapping.environment} by ${placeText(mapping.place)}.`);
+  if (!selected) throw routingBlockedError(mapping.place, unknownEnvironmentMessage(mapping.environment));
+  steps.push(`The job is mapped to ${mapping.environment} by ${formatRoutingLocation(mapping.place)}.`);
   return selected;
 }
 
 /**
  * Picks an environment by id or tag. Galaxy picks at random within a tag; hashing the job id keeps the choice stable.
  */
-function pickEnvironment(plan: Plan, name: string, { job }: JobFacts): Stop | undefined {
+function pickEnvironment(plan: RoutingPlan, name: string, { job }: JobRoutingInput): LoadedEnvironment | undefined {
   const stops = plan.stops.get(name) ?? [];
   if (stops.length < 2) return stops[0];
   let hash = 0x811c9dc5;
@@ -187,6 +196,6 @@ function pickEnvironment(plan: Plan, name: string, { job }: JobFacts): Stop | un
 }
 
 /** Returns a tool's job_conf classes. `local` covers tools that need the server: uploads and Galaxy's `__…__` tools. */
-function classesOf({ id, classes = [] }: JobFacts['tool']): readonly string[] {
+function classesOf({ id, classes = [] }: JobRoutingInput['tool']): readonly string[] {
   return id === 'upload1' || /^__\w+__$/.test(id) ? [...classes, 'local', 'requires_galaxy'] : classes;
 }

@@ -1,7 +1,7 @@
 /** Settings shared by job_conf environments and TPV entities. `T` is a plain string or a compiled f-string. */
 import { z } from 'zod';
-import { isRemark, misspelling } from './keys.js';
-import { flag, isMapping, scalar } from './source.js';
+import { findMisspeltKey, isIgnorableYamlKey } from './keys.js';
+import { isMapping, yamlBooleanSchema, yamlScalarSchema } from './source.js';
 
 export type EnvItem<T = string> =
   | { kind: 'variable'; name: string; text: T; raw: boolean }
@@ -14,7 +14,7 @@ export interface ResubmitItem<T = string> {
 }
 
 /** The environment parameters that are supported. */
-export const USED_PARAMS: ReadonlySet<string> = new Set([
+export const SUPPORTED_ENVIRONMENT_PARAMS: ReadonlySet<string> = new Set([
   'native_specification',
   'nativeSpecification',
   'local_slots',
@@ -24,7 +24,7 @@ export const USED_PARAMS: ReadonlySet<string> = new Set([
 
 /** Returns an object schema that accepts only these keys, plus ignorable ones such as comments. */
 function withOnly<Shape extends z.ZodRawShape>(shape: Shape) {
-  const isKept = ([key]: [string, unknown]) => Object.hasOwn(shape, key) || !isRemark(key);
+  const isKept = ([key]: [string, unknown]) => Object.hasOwn(shape, key) || !isIgnorableYamlKey(key);
   return z.preprocess(
     (item) => (isMapping(item) ? Object.fromEntries(Object.entries(item).filter(isKept)) : item),
     z.strictObject(shape),
@@ -36,10 +36,10 @@ const envItem = withOnly({
     .string()
     .regex(/^[A-Za-z_]\w*$/, 'is not a valid variable name')
     .nullish(),
-  value: scalar.nullish(),
-  raw: flag.nullish(),
-  file: scalar.nullish(),
-  execute: scalar.nullish(),
+  value: yamlScalarSchema.nullish(),
+  raw: yamlBooleanSchema.nullish(),
+  file: yamlScalarSchema.nullish(),
+  execute: yamlScalarSchema.nullish(),
 })
   .refine((item) => item.name || item.file || item.execute, 'needs name, file or execute')
   .transform(({ name, value, raw, file, execute }): EnvItem => {
@@ -49,17 +49,17 @@ const envItem = withOnly({
   });
 
 /** Schema of `env`: a list of items, or a mapping of names to values. */
-export const envList = z.preprocess(
+export const envListSchema = z.preprocess(
   (env) => (isMapping(env) ? Object.entries(env).map(([name, value]) => ({ name, value })) : (env ?? [])),
   z.array(envItem),
 );
 
-export const resubmitItem = withOnly({
+export const resubmitItemSchema = withOnly({
   handler: z.unknown().optional(),
-  condition: scalar.nullish(),
-  environment: scalar.nullish(),
-  destination: scalar.nullish(),
-  delay: scalar.nullish(),
+  condition: yamlScalarSchema.nullish(),
+  environment: yamlScalarSchema.nullish(),
+  destination: yamlScalarSchema.nullish(),
+  delay: yamlScalarSchema.nullish(),
 }).transform(
   (item): ResubmitItem => ({
     condition: item.condition ?? undefined,
@@ -69,24 +69,26 @@ export const resubmitItem = withOnly({
 );
 
 /** Schema of `params`. Produces the supported parameters and the names of the ignored ones. */
-export const paramsOf = z
+export const environmentParamsSchema = z
   .preprocess(
     (params) =>
       isMapping(params)
-        ? Object.fromEntries(Object.entries(params).map(([key, value]) => [key, USED_PARAMS.has(key) ? value : null]))
+        ? Object.fromEntries(
+            Object.entries(params).map(([key, value]) => [key, SUPPORTED_ENVIRONMENT_PARAMS.has(key) ? value : null]),
+          )
         : (params ?? {}),
-    z.record(z.string(), scalar.nullable()),
+    z.record(z.string(), yamlScalarSchema.nullable()),
   )
   .transform((params, context) => {
-    const message = misspelling(Object.keys(params), USED_PARAMS);
+    const message = findMisspeltKey(Object.keys(params), SUPPORTED_ENVIRONMENT_PARAMS);
     if (message) context.addIssue({ code: 'custom', message });
     const used = new Map<string, string>();
     for (const [key, value] of Object.entries(params)) {
       if (value !== null) used.set(key === 'nativeSpecification' ? 'native_specification' : key, value);
     }
-    return { used, unused: Object.keys(params).filter((key) => !USED_PARAMS.has(key)) };
+    return { used, unused: Object.keys(params).filter((key) => !SUPPORTED_ENVIRONMENT_PARAMS.has(key)) };
   });
 
-export function unusedText(names: readonly string[]): string {
+export function ignoredKeysMessage(names: readonly string[]): string {
   return `Not supported and ignored: ${names.join(', ')}.`;
 }

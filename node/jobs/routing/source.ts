@@ -2,16 +2,16 @@
 
 import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
 import { z } from 'zod';
-import { reasonText } from '../../../protocol/runtime/errors.js';
-import { type Place, routingErrors } from './problems.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { type RoutingFileLocation, routingErrors } from './problems.js';
 
 type Path = readonly (string | number)[];
 
-export interface Source {
+export interface RoutingYamlSource {
   file: string;
   /** The parsed values. Integers are bigints, because Python prints 4 and 4.0 differently. */
   data: Record<string, unknown>;
-  place(entity: string, ...path: Path): Place;
+  place(entity: string, ...path: Path): RoutingFileLocation;
 }
 
 /** Maximum number of YAML aliases. Real files use hundreds; the limit prevents exponential expansion. */
@@ -21,7 +21,7 @@ export function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-export function parseSource(file: string, text: string): Source {
+export function parseRoutingYaml(file: string, text: string): RoutingYamlSource {
   const refuse = (reason: string) => routingErrors('malformed', { file, reason });
   if (text.trimStart().startsWith('<')) throw refuse('it is XML, and only YAML is supported');
   const lineCounter = new LineCounter();
@@ -32,7 +32,7 @@ export function parseSource(file: string, text: string): Source {
   try {
     data = document.toJS({ maxAliasCount: ALIASES_MAX }) ?? {};
   } catch (cause) {
-    throw refuse(reasonText(cause));
+    throw refuse(getErrorMessage(cause));
   }
   if (!isMapping(data)) throw refuse('its top level is not a YAML mapping');
 
@@ -46,7 +46,7 @@ export function parseSource(file: string, text: string): Source {
     }
     return indexes.get(node)?.get(String(key));
   };
-  const place = (entity: string, ...path: Path): Place => {
+  const place = (entity: string, ...path: Path): RoutingFileLocation => {
     let node: unknown = document.contents;
     let offset: number | undefined;
     for (const key of path) {
@@ -60,44 +60,54 @@ export function parseSource(file: string, text: string): Source {
 }
 
 /** Wraps the mapping at `path` as its own source, preserving line numbers. */
-export function partOf(source: Source, data: Record<string, unknown>, ...path: Path): Source {
+export function nestedYamlSource(
+  source: RoutingYamlSource,
+  data: Record<string, unknown>,
+  ...path: Path
+): RoutingYamlSource {
   return { file: source.file, data, place: (entity, ...rest) => source.place(entity, ...path, ...rest) };
 }
 
 /** Returns the named section. Throws if it is not a mapping. */
-export function section(source: Source, name: string): Source {
+export function getYamlSection(source: RoutingYamlSource, name: string): RoutingYamlSource {
   const data = source.data[name] ?? {};
-  if (isMapping(data)) return partOf(source, data, name);
+  if (isMapping(data)) return nestedYamlSource(source, data, name);
   throw routingErrors('malformed', { file: source.file, reason: `${name} is not a mapping` });
 }
 
 /** Returns the entries of a section, which is either a list or a mapping keyed by id. */
-export function entries(source: Source, name: string): { key: string | number; value: unknown }[] {
+export function getYamlSectionEntries(
+  source: RoutingYamlSource,
+  name: string,
+): { key: string | number; value: unknown }[] {
   const data = source.data[name];
   if (Array.isArray(data)) return data.map((value: unknown, key) => ({ key, value }));
-  return Object.entries(section(source, name).data).map(([key, value]) => ({
+  return Object.entries(getYamlSection(source, name).data).map(([key, value]) => ({
     key,
     value: isMapping(value) ? { id: key, ...value } : (value ?? { id: key }),
   }));
 }
 
 /** Schema that converts a YAML scalar to a string as Python would. */
-export const scalar = z
+export const yamlScalarSchema = z
   .union([z.string(), z.bigint(), z.number(), z.boolean()], { error: 'must be a string or a number' })
   .transform((value) => {
     if (typeof value === 'boolean') return value ? 'True' : 'False';
     return typeof value === 'number' && Number.isInteger(value) ? value.toFixed(1) : String(value);
   });
 
-export const flag = scalar.transform((text) => /^(true|yes|on|1)$/i.test(text));
+export const yamlBooleanSchema = yamlScalarSchema.transform((text) => /^(true|yes|on|1)$/i.test(text));
 
-export const words = z
-  .union([z.array(scalar), scalar.transform((text) => text.split(',').map((word) => word.trim()))], {
-    error: 'must be a list of names',
-  })
+export const yamlNameListSchema = z
+  .union(
+    [z.array(yamlScalarSchema), yamlScalarSchema.transform((text) => text.split(',').map((word) => word.trim()))],
+    {
+      error: 'must be a list of names',
+    },
+  )
   .nullish();
 
-export function issueText(error: z.ZodError): string {
+export function formatRoutingSchemaError(error: z.ZodError): string {
   const [issue] = error.issues;
   const where = issue?.path.join('.');
   const text = `${where ? `${where}: ` : ''}${issue?.message.replace(/^Invalid input: /, '')}`;

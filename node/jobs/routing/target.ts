@@ -1,15 +1,15 @@
 /**
  * A routing target (a job_conf environment, or a TPV destination evaluated for one job) and the resources it provides.
  */
-import type { Destination } from '../destination.js';
-import type { RoutingDefaults } from './facts.js';
-import { clockTimeMs, count, readSpecification } from './native-specification.js';
-import type { Place, RoutingProblem } from './problems.js';
+import type { JobDestination } from '../destination.js';
+import { parseCoreCount, parseNativeSpecification, parseWalltimeMs } from './native-specification.js';
+import type { RoutingFileLocation, RoutingProblem } from './problems.js';
 import type { EnvItem, ResubmitItem } from './settings.js';
+import type { RoutingDefaults } from './types.js';
 
-export interface Target {
+export interface RoutingTarget {
   id: string;
-  place: Place;
+  place: RoutingFileLocation;
   runner: string | undefined;
   tags: readonly string[];
   cores?: number | undefined;
@@ -19,31 +19,31 @@ export interface Target {
   env: readonly EnvItem[];
   /**
    * Evaluates the target's resubmit rules.
-   * @throws `Halt`
+   * @throws `RoutingAbort`
    */
-  resubmit(): (ResubmitItem & { place: Place })[];
+  resubmit(): (ResubmitItem & { place: RoutingFileLocation })[];
 }
 
 /**
  * Runner kinds by job_conf name. `drmaa` is an unidentified batch system; `other` holds an unsupported `load` value.
  */
-export type Runners = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
+export type RunnerKindsByName = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
 
-export type Provision = Omit<Destination, 'claim' | 'outputBytesMax'>;
-export type Refusal = Pick<RoutingProblem, 'level' | 'message'>;
+export type TargetResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
+export type RoutingTargetProblem = Pick<RoutingProblem, 'level' | 'message'>;
 
-const invalid = (message: string): Refusal => ({ level: 'error', message });
+const invalid = (message: string): RoutingTargetProblem => ({ level: 'error', message });
 
-export function noSuchEnvironment(name: string): string {
+export function unknownEnvironmentMessage(name: string): string {
   return `There is no environment with the id or tag ${name}. Add it, or use an existing one.`;
 }
 
 /** Resolves a runner name. DRMAA counts as Slurm if `specification` has long options, which only Slurm uses. */
-export function runnerOf(
+export function resolveRunnerKind(
   name: string | undefined,
   specification: string,
-  runners: Runners,
-): 'local' | 'slurm' | Refusal {
+  runners: RunnerKindsByName,
+): 'local' | 'slurm' | RoutingTargetProblem {
   if (name === undefined) return invalid('No runner is specified. Add `runner: local` or `runner: slurm`.');
   const kind = runners.get(name);
   if (kind === 'local' || kind === 'slurm') return kind;
@@ -56,11 +56,15 @@ export function runnerOf(
   };
 }
 
-export function provisionOf(target: Target, runners: Runners, defaults: RoutingDefaults): Provision | Refusal {
+export function resolveTargetResources(
+  target: RoutingTarget,
+  runners: RunnerKindsByName,
+  defaults: RoutingDefaults,
+): TargetResources | RoutingTargetProblem {
   const specification = target.params.get('native_specification') ?? '';
-  const runner = runnerOf(target.runner, specification, runners);
+  const runner = resolveRunnerKind(target.runner, specification, runners);
   if (typeof runner !== 'string') return runner;
-  const provision: Provision = {
+  const provision: TargetResources = {
     environment: target.id,
     runner,
     cores: target.cores === undefined ? defaults.cores : Math.max(1, Math.ceil(target.cores)),
@@ -73,24 +77,24 @@ export function provisionOf(target: Target, runners: Runners, defaults: RoutingD
   return runner === 'local' ? locally(provision, target.params) : bySlurm(provision, specification);
 }
 
-function locally(provision: Provision, params: Target['params']): Provision | Refusal {
+function locally(provision: TargetResources, params: RoutingTarget['params']): TargetResources | RoutingTargetProblem {
   const [slots, mem, walltime] = [params.get('local_slots'), params.get('mem'), params.get('walltime')];
-  const cores = slots === undefined ? provision.cores : count(slots);
+  const cores = slots === undefined ? provision.cores : parseCoreCount(slots);
   if (cores === undefined) return invalid(`Invalid local_slots "${slots}". Use a whole number of at least 1.`);
   if (mem !== undefined && !(Number(mem) > 0 && Number(mem) < 2 ** 31)) {
     return invalid(`Invalid mem "${mem}". Use a number of gigabytes.`);
   }
-  const walltimeMs = walltime === undefined ? provision.walltimeMs : clockTimeMs(walltime);
+  const walltimeMs = walltime === undefined ? provision.walltimeMs : parseWalltimeMs(walltime);
   if (walltimeMs === undefined) return invalid(`Invalid walltime "${walltime}". Use the format HH:MM:SS.`);
   const memoryMb = mem === undefined ? provision.memoryMb : Math.ceil(Number(mem) * 1024);
   return { ...provision, cores, memoryMb, walltimeMs: walltimeMs || null };
 }
 
-function bySlurm(provision: Provision, specification: string): Provision | Refusal {
+function bySlurm(provision: TargetResources, specification: string): TargetResources | RoutingTargetProblem {
   if (specification.trim() === '') {
     return { ...provision, submitArguments: provision.gpus > 0 ? [`--gres=gpu:${provision.gpus}`] : [] };
   }
-  const parsed = readSpecification(specification);
+  const parsed = parseNativeSpecification(specification);
   if (typeof parsed === 'string') return invalid(`The native_specification ${parsed}.`);
   const cores = parsed.cores ?? provision.cores;
   const otherwiseMb = parsed.memoryPerCoreMb === undefined ? provision.memoryMb : parsed.memoryPerCoreMb * cores;
@@ -108,7 +112,7 @@ function bySlurm(provision: Provision, specification: string): Provision | Refus
  * Splits `env` items into plain variables and shell code. Galaxy writes each item as a script line in double quotes, so
  * a value that needs expansion becomes shell code, and so do all later items, to preserve their order.
  */
-function variablesOf(items: readonly EnvItem[]): Pick<Destination, 'env' | 'setUp'> {
+function variablesOf(items: readonly EnvItem[]): Pick<JobDestination, 'env' | 'setUp'> {
   const plain = new Map<string, string>();
   const lines: string[] = [];
   for (const item of items) {

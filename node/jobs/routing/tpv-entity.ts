@@ -1,24 +1,39 @@
 /** Parses and merges TPV entities: tools, users, roles, destinations and rules. */
 import { z } from 'zod';
-import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
-import { Code } from './code.js';
-import { isRemark, strayText } from './keys.js';
-import type { Place, Problems, RoutingProblem } from './problems.js';
-import { type EnvItem, envList, paramsOf, type ResubmitItem, resubmitItem, unusedText } from './settings.js';
-import { flag, isMapping, issueText, partOf, type Source, scalar, words } from './source.js';
+import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
+import { RoutingExpression } from './code.js';
+import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
+import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
+import {
+  type EnvItem,
+  environmentParamsSchema,
+  envListSchema,
+  ignoredKeysMessage,
+  type ResubmitItem,
+  resubmitItemSchema,
+} from './settings.js';
+import {
+  formatRoutingSchemaError,
+  isMapping,
+  nestedYamlSource,
+  type RoutingYamlSource,
+  yamlBooleanSchema,
+  yamlNameListSchema,
+  yamlScalarSchema,
+} from './source.js';
 
-export const RESOURCES = ['cores', 'mem', 'gpus'] as const;
-export const FIGURES = ['', 'min_', 'max_', 'min_accepted_', 'max_accepted_'].flatMap((bound) =>
-  RESOURCES.map((resource) => bound + resource),
+export const TPV_RESOURCES = ['cores', 'mem', 'gpus'] as const;
+export const TPV_RESOURCE_FIELDS = ['', 'min_', 'max_', 'min_accepted_', 'max_accepted_'].flatMap((bound) =>
+  TPV_RESOURCES.map((resource) => bound + resource),
 );
 
 /** Kinds of scheduling tags, weakest first. If an entity lists a tag twice, the stronger kind wins. */
-export const TAG_KINDS = ['accept', 'prefer', 'require', 'reject'] as const;
-export type Tags = ReadonlyMap<string, (typeof TAG_KINDS)[number]>;
+export const TPV_TAG_KINDS = ['accept', 'prefer', 'require', 'reject'] as const;
+export type TpvSchedulingTags = ReadonlyMap<string, (typeof TPV_TAG_KINDS)[number]>;
 
-export interface Entity {
+export interface TpvEntity {
   id: string;
-  place: Place;
+  place: RoutingFileLocation;
   abstract: boolean;
   inherits: string | undefined;
   /** Set if the entity is invalid. Jobs that depend on it wait. */
@@ -32,87 +47,114 @@ export interface Entity {
    * Expressions by key: resources, `rank`, `destination_name_override`, `weight`, and a rule's `if`, `fail` and
    * `execute`.
    */
-  code: ReadonlyMap<string, Code>;
-  env: ReadonlyMap<string, EnvItem<Code>>;
-  params: ReadonlyMap<string, Code>;
-  resubmit: ReadonlyMap<string, ResubmitItem<Code> & { place: Place }>;
+  code: ReadonlyMap<string, RoutingExpression>;
+  env: ReadonlyMap<string, EnvItem<RoutingExpression>>;
+  params: ReadonlyMap<string, RoutingExpression>;
+  resubmit: ReadonlyMap<string, ResubmitItem<RoutingExpression> & { place: RoutingFileLocation }>;
   context: ReadonlyMap<string, unknown>;
-  tags: Tags;
-  rules: ReadonlyMap<string, Entity>;
+  tags: TpvSchedulingTags;
+  rules: ReadonlyMap<string, TpvEntity>;
 }
 
-const EXPRESSIONS = [...FIGURES, 'rank', 'if', 'match'];
+const EXPRESSIONS = [...TPV_RESOURCE_FIELDS, 'rank', 'if', 'match'];
 const TEXTS = ['fail', 'destination_name_override'];
 const CODE_KEYS = [...EXPRESSIONS, ...TEXTS, 'execute'];
-const codeShape = z.object(Object.fromEntries(CODE_KEYS.map((key) => [key, scalar.nullish()])));
+const codeShape = z.object(Object.fromEntries(CODE_KEYS.map((key) => [key, yamlScalarSchema.nullish()])));
 const shape = z.object({
-  id: scalar.nullish(),
-  abstract: flag.nullish(),
-  inherits: scalar.nullish(),
-  runner: scalar.nullish(),
-  tags: words,
-  env: envList.optional(),
-  params: paramsOf.optional(),
-  resubmit: z.record(z.string(), resubmitItem).nullish(),
+  id: yamlScalarSchema.nullish(),
+  abstract: yamlBooleanSchema.nullish(),
+  inherits: yamlScalarSchema.nullish(),
+  runner: yamlScalarSchema.nullish(),
+  tags: yamlNameListSchema,
+  env: envListSchema.optional(),
+  params: environmentParamsSchema.optional(),
+  resubmit: z.record(z.string(), resubmitItemSchema).nullish(),
   context: z.record(z.string(), z.unknown()).nullish(),
-  scheduling: z.strictObject({ require: words, prefer: words, accept: words, reject: words }).nullish(),
+  scheduling: z
+    .strictObject({
+      require: yamlNameListSchema,
+      prefer: yamlNameListSchema,
+      accept: yamlNameListSchema,
+      reject: yamlNameListSchema,
+    })
+    .nullish(),
   rules: z.array(z.record(z.string(), z.unknown())).nullish(),
 });
 
 const EVERYWHERE = ['id', 'abstract', 'env', 'params', 'resubmit', 'context', 'destination_name_override'].concat(
-  FIGURES.filter((name) => !name.includes('accepted')),
+  TPV_RESOURCE_FIELDS.filter((name) => !name.includes('accepted')),
 );
 const IN_RULES = ['if', 'match', 'fail', 'execute'];
 /** Valid keys by entity kind (`job` is a tool, role or user). Destination rules run too late to affect scheduling. */
 const KEYS = {
   job: [...EVERYWHERE, 'inherits', 'rules', 'scheduling', 'rank'],
   'job rule': [...EVERYWHERE, ...IN_RULES, 'scheduling', 'rank'],
-  destination: [...EVERYWHERE, ...FIGURES, 'inherits', 'rules', 'scheduling', 'runner', 'tags'],
+  destination: [...EVERYWHERE, ...TPV_RESOURCE_FIELDS, 'inherits', 'rules', 'scheduling', 'runner', 'tags'],
   'destination rule': [...EVERYWHERE, ...IN_RULES],
 };
 type Kind = keyof typeof KEYS;
 
 const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
-export function emptyEntity(id: string, place: Place, broken?: RoutingProblem): Entity {
+export function createEmptyTpvEntity(id: string, place: RoutingFileLocation, broken?: RoutingProblem): TpvEntity {
   const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
   const unset = { inherits: undefined, runner: undefined, limitTags: undefined };
   return { id, place, broken, abstract: false, ...unset, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
 }
 
 /** Parses the entity at `key` in a section. `name` identifies it in messages. */
-export function readEntity(within: Source, key: string, name: string, kind: Kind, problems: Problems): Entity {
+export function parseTpvEntity(
+  within: RoutingYamlSource,
+  key: string,
+  name: string,
+  kind: Kind,
+  problems: RoutingProblemCollector,
+): TpvEntity {
   const data = within.data[key] ?? {};
-  if (isMapping(data)) return read(partOf(within, data, key), key, name, kind, problems);
+  if (isMapping(data)) return read(nestedYamlSource(within, data, key), key, name, kind, problems);
   const place = within.place(name, key);
-  return emptyEntity(key, place, problems.add('error', place, 'The entry must be a YAML mapping.'));
+  return createEmptyTpvEntity(key, place, problems.add('error', place, 'The entry must be a YAML mapping.'));
 }
 
-function read(source: Source, id: string, name: string, kind: Kind, problems: Problems): Entity {
+function read(
+  source: RoutingYamlSource,
+  id: string,
+  name: string,
+  kind: Kind,
+  problems: RoutingProblemCollector,
+): TpvEntity {
   const place = source.place(name);
-  const refuse = (message: string) => emptyEntity(id, place, problems.add('error', place, message));
+  const refuse = (message: string) => createEmptyTpvEntity(id, place, problems.add('error', place, message));
   const [parsed, written] = [shape.safeParse(source.data), codeShape.safeParse(source.data)];
-  if (!parsed.success) return refuse(issueText(parsed.error));
-  if (!written.success) return refuse(issueText(written.error));
+  if (!parsed.success) return refuse(formatRoutingSchemaError(parsed.error));
+  if (!written.success) return refuse(formatRoutingSchemaError(written.error));
   const fields = parsed.data;
   if (kind.endsWith('rule') && fields.rules?.length)
     return refuse('Rules cannot be nested. Combine the conditions with `and`.');
   const weight = kind === 'destination' && isMapping(source.data.params) ? source.data.params.weight : undefined;
   const unused = (fields.params?.unused ?? []).filter((key) => key !== 'weight' || weight === undefined);
-  if (unused.length > 0) problems.add('note', place, unusedText(unused));
+  if (unused.length > 0) problems.add('note', place, ignoredKeysMessage(unused));
 
-  const code = new Map<string, Code>();
+  const code = new Map<string, RoutingExpression>();
   for (const [key, value] of Object.entries(written.data)) {
     if (value === null || value === undefined) continue;
-    const make = key === 'execute' ? Code.block : TEXTS.includes(key) ? Code.text : Code.expression;
+    const make =
+      key === 'execute'
+        ? RoutingExpression.block
+        : TEXTS.includes(key)
+          ? RoutingExpression.text
+          : RoutingExpression.expression;
     code.set(key === 'match' ? 'if' : key, make(source.place(name, key), key, value));
   }
   if (weight !== undefined && weight !== null) {
-    code.set('weight', Code.expression(source.place(name, 'params', 'weight'), 'params weight', String(weight)));
+    code.set(
+      'weight',
+      RoutingExpression.expression(source.place(name, 'params', 'weight'), 'params weight', String(weight)),
+    );
   }
   const text = (section: string, key: string, value: string) =>
-    Code.text(source.place(name, section, key), `${section} ${key}`, value);
-  const env = (fields.env ?? []).map((item): [string, EnvItem<Code>] =>
+    RoutingExpression.text(source.place(name, section, key), `${section} ${key}`, value);
+  const env = (fields.env ?? []).map((item): [string, EnvItem<RoutingExpression>] =>
     item.kind === 'variable'
       ? [item.name, { ...item, text: text('env', item.name, item.text) }]
       : [`${item.kind} ${item.text}`, { ...item, text: text('env', item.kind, item.text) }],
@@ -122,14 +164,20 @@ function read(source: Source, id: string, name: string, kind: Kind, problems: Pr
     const parts = { condition: part(item.condition), environment: part(item.environment), delay: part(item.delay) };
     return [key, { ...parts, place: source.place(name, 'resubmit', key) }] as const;
   });
-  const rules = (fields.rules ?? []).map((data, index): [string, Entity] => {
-    const own = scalar.safeParse(data.id).data;
+  const rules = (fields.rules ?? []).map((data, index): [string, TpvEntity] => {
+    const own = yamlScalarSchema.safeParse(data.id).data;
     // Only a rule with an id can be overridden.
     const key = own ?? `${place.file}:${place.line} ${name} ${index}`;
     const ruleKind = kind === 'destination' ? 'destination rule' : 'job rule';
     return [
       key,
-      read(partOf(source, data, 'rules', index), key, `rule ${own ?? index + 1} of ${name}`, ruleKind, problems),
+      read(
+        nestedYamlSource(source, data, 'rules', index),
+        key,
+        `rule ${own ?? index + 1} of ${name}`,
+        ruleKind,
+        problems,
+      ),
     ];
   });
   return {
@@ -146,33 +194,40 @@ function read(source: Source, id: string, name: string, kind: Kind, problems: Pr
     params: new Map([...(fields.params?.used ?? [])].map(([key, value]) => [key, text('params', key, value)])),
     resubmit: new Map(resubmit),
     context: new Map(Object.entries(fields.context ?? {})),
-    tags: new Map(TAG_KINDS.flatMap((kind) => (fields.scheduling?.[kind] ?? []).map((tag) => [tag, kind] as const))),
+    tags: new Map(
+      TPV_TAG_KINDS.flatMap((kind) => (fields.scheduling?.[kind] ?? []).map((tag) => [tag, kind] as const)),
+    ),
     rules: new Map(rules),
   };
 }
 
-function findUnknownKeys(source: Source, name: string, kind: Kind, problems: Problems): Entity['strays'] {
+function findUnknownKeys(
+  source: RoutingYamlSource,
+  name: string,
+  kind: Kind,
+  problems: RoutingProblemCollector,
+): TpvEntity['strays'] {
   const strays = new Map<string, RoutingProblem | undefined>();
   for (const [key, value] of Object.entries(source.data)) {
-    if (KEYS[kind].includes(key) || isRemark(key)) continue;
-    const [place, message] = [source.place(name, key), strayText(key, KEYS[kind])];
+    if (KEYS[kind].includes(key) || isIgnorableYamlKey(key)) continue;
+    const [place, message] = [source.place(name, key), unknownKeyMessage(key, KEYS[kind])];
     // A misspelt `abstract` is only a note, because inheritance works without it.
-    if (kind === 'job' && nearMiss(key, ['abstract'])) problems.add('note', place, message);
+    if (kind === 'job' && findClosestName(key, ['abstract'])) problems.add('note', place, message);
     else strays.set(key, value === null ? undefined : { ...place, level: 'error', message });
   }
   return strays;
 }
 
-export function merged<T>(below: ReadonlyMap<string, T>, above: ReadonlyMap<string, T>): ReadonlyMap<string, T> {
+export function mergeMaps<T>(below: ReadonlyMap<string, T>, above: ReadonlyMap<string, T>): ReadonlyMap<string, T> {
   if (above.size === 0) return below;
   return below.size === 0 ? above : new Map([...below, ...above]);
 }
 
 /** Merges two entities, with `above` taking precedence. Rules with the same id are merged in the same way. */
-export function over(below: Entity, above: Entity): Entity {
-  const rules = [...above.rules].map(([id, rule]): [string, Entity] => {
+export function mergeTpvEntities(below: TpvEntity, above: TpvEntity): TpvEntity {
+  const rules = [...above.rules].map(([id, rule]): [string, TpvEntity] => {
     const earlier = below.rules.get(id);
-    return [id, earlier ? over(earlier, rule) : rule];
+    return [id, earlier ? mergeTpvEntities(earlier, rule) : rule];
   });
   return {
     id: above.id,
@@ -180,15 +235,15 @@ export function over(below: Entity, above: Entity): Entity {
     abstract: above.abstract,
     inherits: above.inherits ?? below.inherits,
     broken: above.broken ?? below.broken,
-    strays: merged(below.strays, above.strays),
+    strays: mergeMaps(below.strays, above.strays),
     runner: above.runner ?? below.runner,
     limitTags: above.limitTags ?? below.limitTags,
-    code: merged(below.code, above.code),
-    env: merged(below.env, above.env),
-    params: merged(below.params, above.params),
-    resubmit: merged(below.resubmit, above.resubmit),
-    context: merged(below.context, above.context),
-    tags: merged(below.tags, above.tags),
-    rules: merged(below.rules, new Map(rules)),
+    code: mergeMaps(below.code, above.code),
+    env: mergeMaps(below.env, above.env),
+    params: mergeMaps(below.params, above.params),
+    resubmit: mergeMaps(below.resubmit, above.resubmit),
+    context: mergeMaps(below.context, above.context),
+    tags: mergeMaps(below.tags, above.tags),
+    rules: mergeMaps(below.rules, new Map(rules)),
   };
 }

@@ -2,41 +2,52 @@
  * The subset of TPV's `helpers` that published rules use in single expressions and that need only the routing input.
  */
 import { equal } from '../../toolbox/cheetah/compare.js';
-import { unsupported } from '../../toolbox/cheetah/errors.js';
-import { Callable, Dict, isSequence, itemsOf, type Meter, numeric, type Value } from '../../toolbox/cheetah/values.js';
-import { pythonValue, Thing } from './code.js';
-import type { JobFacts } from './facts.js';
+import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
+import {
+  Callable,
+  Dict,
+  type EvaluationMeter,
+  isSequence,
+  type PyValue,
+  sequenceItems,
+  toJsNumber,
+} from '../../toolbox/cheetah/values.js';
+import { PartialGalaxyObject, toInterpreterValue } from './code.js';
+import type { JobRoutingInput } from './types.js';
 
-type Helper = (input: JobFacts, given: Value[], meter: Meter) => Value;
+type Helper = (input: JobRoutingInput, given: PyValue[], meter: EvaluationMeter) => PyValue;
 
 const byVersion =
   (holds: (order: number) => boolean): Helper =>
   ({ tool }, [, version]) =>
     holds(compareVersions(tool.version, version));
 
-export const HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>([
+export const TPV_HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>([
   ['tool_version_eq', byVersion((order) => order === 0)],
   ['tool_version_lt', byVersion((order) => order < 0)],
   ['tool_version_lte', byVersion((order) => order <= 0)],
   ['tool_version_gt', byVersion((order) => order > 0)],
   ['tool_version_gte', byVersion((order) => order >= 0)],
-  ['job_args_match', ({ params }, [, , wanted], meter) => argumentsMatch(pythonValue(params, true), wanted, meter)],
+  [
+    'job_args_match',
+    ({ params }, [, , wanted], meter) => argumentsMatch(toInterpreterValue(params, true), wanted, meter),
+  ],
   ['weighted_random_sampling', ({ job }, [destinations]) => weightedShuffle(job, destinations)],
 ]);
 
-export function helpersFor(input: JobFacts): Thing {
-  return new Thing('helpers', (name) => {
-    const helper = HELPERS.get(name);
+export function createTpvHelpers(input: JobRoutingInput): PartialGalaxyObject {
+  return new PartialGalaxyObject('helpers', (name) => {
+    const helper = TPV_HELPERS.get(name);
     if (!helper) return undefined;
     return new Callable(name, ({ positional, named }, meter) => {
-      if (named.size > 0) throw unsupported(`helpers.${name} supports only positional arguments`);
+      if (named.size > 0) throw unsupportedConstructError(`helpers.${name} supports only positional arguments`);
       return helper(input, positional, meter);
     });
   });
 }
 
 /** Compares versions as Python does: numerically, then by the part after `+`, where `galaxy10` precedes `galaxy2`. */
-function compareVersions(one: string, other: Value | undefined): number {
+function compareVersions(one: string, other: PyValue | undefined): number {
   const [left, right] = [versionOf(one), versionOf(other)];
   for (let at = 0; at < Math.max(left.release.length, right.release.length); at++) {
     const order = (left.release[at] ?? 0) - (right.release[at] ?? 0);
@@ -51,38 +62,38 @@ function compareVersions(one: string, other: Value | undefined): number {
   return left.local.length - right.local.length;
 }
 
-function versionOf(text: Value | undefined): { release: number[]; local: (string | number)[] } {
-  if (typeof text !== 'string') throw unsupported('a version must be a quoted string');
+function versionOf(text: PyValue | undefined): { release: number[]; local: (string | number)[] } {
+  if (typeof text !== 'string') throw unsupportedConstructError('a version must be a quoted string');
   const [, release, local] = /^v?(\d+(?:\.\d+)*)(?:\+([a-z\d]+(?:[._-][a-z\d]+)*))?$/.exec(text.toLowerCase()) ?? [];
   if (release === undefined)
-    throw unsupported(`cannot compare the version ${text}: only versions like 1.2+galaxy3 are supported`);
+    throw unsupportedConstructError(`cannot compare the version ${text}: only versions like 1.2+galaxy3 are supported`);
   return {
     release: release.split('.').map(Number),
     local: local?.split(/[._-]/).map((part) => (/^\d+$/.test(part) ? Number(part) : part)) ?? [],
   };
 }
 
-function argumentsMatch(params: Value, wanted: Value | undefined, meter: Meter): boolean {
+function argumentsMatch(params: PyValue, wanted: PyValue | undefined, meter: EvaluationMeter): boolean {
   if (!(wanted instanceof Dict) || wanted.size === 0) return false;
-  const has = (within: Value | undefined, [key, value]: [Value, Value]): boolean => {
+  const has = (within: PyValue | undefined, [key, value]: [PyValue, PyValue]): boolean => {
     meter.step();
     const found = within instanceof Dict ? within.get(key) : undefined;
     if (!(value instanceof Dict)) return found !== undefined && equal(found, value, meter);
     const [inner, ...more] = value.entries.values();
     if (!inner || more.length > 0)
-      throw unsupported('helpers.job_args_match supports only one key in each nested section');
+      throw unsupportedConstructError('helpers.job_args_match supports only one key in each nested section');
     return has(found, inner);
   };
   return [...wanted.entries.values()].every((entry) => has(params, entry));
 }
 
 /** Shuffles destinations by weight. Seeded with the job id, so that a job always gets the same order. */
-function weightedShuffle(job: string, destinations: Value | undefined): Value[] {
-  const refuse = () => unsupported('helpers.weighted_random_sampling takes a list of destinations');
+function weightedShuffle(job: string, destinations: PyValue | undefined): PyValue[] {
+  const refuse = () => unsupportedConstructError('helpers.weighted_random_sampling takes a list of destinations');
   if (destinations === undefined || !isSequence(destinations)) throw refuse();
-  const turns = itemsOf(destinations).map((one) => {
-    if (!(one instanceof Thing)) throw refuse();
-    const weight = Number(numeric(one.attribute('weight')) ?? 1);
+  const turns = sequenceItems(destinations).map((one) => {
+    if (!(one instanceof PartialGalaxyObject)) throw refuse();
+    const weight = Number(toJsNumber(one.attribute('weight')) ?? 1);
     return {
       one,
       turn: weight > 0 ? -Math.log(hashToUnit(`${job} ${one.attribute('id')}`)) / weight : Number.MAX_VALUE,

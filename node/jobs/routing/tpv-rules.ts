@@ -1,31 +1,36 @@
 /**
  * Merges the files of one TPV dispatcher, resolves inheritance, and finds the entities that match a tool, role or user.
  */
-import { PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
-import type { Code } from './code.js';
-import type { JobFacts } from './facts.js';
-import { addressesIn, IdPattern, ToolPattern } from './id-pattern.js';
-import { isRemark, strayText } from './keys.js';
-import { Memo } from './memo.js';
-import { type Place, type Problems, placeText, type RoutingProblem } from './problems.js';
-import { type Source, scalar, section } from './source.js';
-import { type Entity, FIGURES, merged, over, readEntity } from './tpv-entity.js';
-import { checkCircles, noteLiftedBounds } from './tpv-figures.js';
-import { vocabularyOf } from './tpv-names.js';
+import { InvalidPatternError, PatternStepLimitError } from '../../toolbox/cheetah/pattern.js';
+import type { RoutingExpression } from './code.js';
+import { indexToolShedIds, TpvIdPattern, TpvToolPattern } from './id-pattern.js';
+import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
+import { BoundedMemoCache } from './memo.js';
+import {
+  formatRoutingLocation,
+  type RoutingFileLocation,
+  type RoutingProblem,
+  type RoutingProblemCollector,
+} from './problems.js';
+import { getYamlSection, type RoutingYamlSource, yamlScalarSchema } from './source.js';
+import { mergeMaps, mergeTpvEntities, parseTpvEntity, TPV_RESOURCE_FIELDS, type TpvEntity } from './tpv-entity.js';
+import { listTpvExpressionNames } from './tpv-names.js';
+import { checkResourceCycles, reportOverriddenLimits } from './tpv-resource-checks.js';
+import type { JobRoutingInput } from './types.js';
 
 const SECTIONS = { tools: 'tool', users: 'user', roles: 'role', destinations: 'destination' } as const;
 const PARENTS_MAX = 100;
 
 /** All matching entities, merged in file order. `from` lists them for the routing explanation. */
-export interface Matched {
-  entity: Entity;
+export interface TpvEntityMatch {
+  entity: TpvEntity;
   from: string;
 }
 
 interface Entities {
   /** The entity named by `default_inherits`, from which all others inherit. */
-  base: Entity | undefined;
-  concrete: Entity[];
+  base: TpvEntity | undefined;
+  concrete: TpvEntity[];
 }
 
 interface Pattern<Subject> {
@@ -34,17 +39,21 @@ interface Pattern<Subject> {
 }
 
 class Matcher<Subject> {
-  private readonly patterns: { entity: Entity; pattern: Pattern<Subject> }[] = [];
-  private readonly found = new Memo<Matched | undefined>();
-  private readonly base: Entity | undefined;
+  private readonly patterns: { entity: TpvEntity; pattern: Pattern<Subject> }[] = [];
+  private readonly found = new BoundedMemoCache<TpvEntityMatch | undefined>();
+  private readonly base: TpvEntity | undefined;
 
-  constructor({ base, concrete }: Entities, compile: (entity: Entity) => Pattern<Subject>, problems: Problems) {
+  constructor(
+    { base, concrete }: Entities,
+    compile: (entity: TpvEntity) => Pattern<Subject>,
+    problems: RoutingProblemCollector,
+  ) {
     this.base = base;
     for (const entity of concrete) {
       try {
         this.patterns.push({ entity, pattern: compile(entity) });
       } catch (error) {
-        if (!(error instanceof PatternRefused)) throw error;
+        if (!(error instanceof InvalidPatternError)) throw error;
         // An invalid pattern could have been meant for any job, so make it match and block all of them.
         const broken = problems.add(
           'error',
@@ -56,58 +65,58 @@ class Matcher<Subject> {
     }
   }
 
-  match(key: string, subject: Subject, withBase = true): Matched | undefined {
+  match(key: string, subject: Subject, withBase = true): TpvEntityMatch | undefined {
     return this.found.get(`${withBase} ${key}`, () => {
       const all = this.base && withBase ? [this.base] : [];
-      const guessed = new Set<Entity>();
+      const guessed = new Set<TpvEntity>();
       for (const { entity, pattern } of this.patterns) {
         try {
           if (!pattern.matches(subject)) continue;
           all.push(entity);
           if (pattern.guesses?.(subject)) guessed.add(entity);
         } catch (error) {
-          if (!(error instanceof PatternExhausted)) throw error;
+          if (!(error instanceof PatternStepLimitError)) throw error;
           const message = 'The id takes too many steps to match. Use a simpler regular expression.';
           all.push({ ...entity, broken: { ...entity.place, level: 'error', message } });
         }
       }
       if (all.length === 0) return undefined;
-      const defined = new Map<string, Code>();
+      const defined = new Map<string, RoutingExpression>();
       const names = all.map((one) => {
-        const replaced = FIGURES.filter(
+        const replaced = TPV_RESOURCE_FIELDS.filter(
           (name) => defined.has(name) && one.code.has(name) && defined.get(name) !== one.code.get(name),
         );
         if (one !== this.base) for (const [name, code] of one.code) defined.set(name, code);
         const guess = guessed.has(one) ? ", guessed from the tool's name" : '';
-        return `${placeText(one.place)}${guess}${replaced.length > 0 ? `, which replaces ${replaced.join(' and ')}` : ''}`;
+        return `${formatRoutingLocation(one.place)}${guess}${replaced.length > 0 ? `, which replaces ${replaced.join(' and ')}` : ''}`;
       });
-      return { entity: all.reduce(over), from: names.join(', then ') };
+      return { entity: all.reduce(mergeTpvEntities), from: names.join(', then ') };
     });
   }
 }
 
 export class TpvRules {
   readonly context: ReadonlyMap<string, unknown> = new Map();
-  readonly destinations: readonly Entity[];
+  readonly destinations: readonly TpvEntity[];
   /** All entities that can apply to a job, and their rules. */
-  readonly reachable: readonly Entity[];
+  readonly reachable: readonly TpvEntity[];
   /** Set if a file has an unknown or unsupported top-level key, which could affect any job. */
   readonly broken: RoutingProblem | undefined;
-  private readonly tools: Matcher<JobFacts['tool']>;
+  private readonly tools: Matcher<JobRoutingInput['tool']>;
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
 
   /** `place` is the setting that lists these files. Throws if a section is not a mapping. */
   constructor(
-    readonly place: Place,
-    sources: readonly Source[],
-    problems: Problems,
+    readonly place: RoutingFileLocation,
+    sources: readonly RoutingYamlSource[],
+    problems: RoutingProblemCollector,
   ) {
     let baseId: string | undefined;
     for (const source of sources) {
-      const global = section(source, 'global');
-      baseId = scalar.safeParse(global.data.default_inherits).data ?? baseId;
-      this.context = merged(this.context, new Map(Object.entries(section(global, 'context').data)));
+      const global = getYamlSection(source, 'global');
+      baseId = yamlScalarSchema.safeParse(global.data.default_inherits).data ?? baseId;
+      this.context = mergeMaps(this.context, new Map(Object.entries(getYamlSection(global, 'context').data)));
       this.broken = checkTop(source, problems) ?? this.broken;
     }
     const read = (name: keyof typeof SECTIONS) => readSection(sources, name, baseId, problems);
@@ -128,11 +137,11 @@ export class TpvRules {
         'This entity is not inherited automatically. Add `default_inherits: default` under global.',
       );
     }
-    const addresses = addressesIn(tools.concrete.map(({ id }) => id));
+    const addresses = indexToolShedIds(tools.concrete.map(({ id }) => id));
     this.tools = new Matcher(tools, (entity) => toolPattern(entity, addresses, problems), problems);
-    this.roles = new Matcher(roles, ({ id }) => new IdPattern(id), problems);
-    this.users = new Matcher(users, ({ id }) => new IdPattern(id), problems);
-    this.destinations = concrete.map((one) => (base && one !== base ? over(base, one) : one));
+    this.roles = new Matcher(roles, ({ id }) => new TpvIdPattern(id), problems);
+    this.users = new Matcher(users, ({ id }) => new TpvIdPattern(id), problems);
+    this.destinations = concrete.map((one) => (base && one !== base ? mergeTpvEntities(base, one) : one));
     if (this.destinations.length === 0) {
       problems.add(
         'error',
@@ -141,17 +150,23 @@ export class TpvRules {
       );
     }
     const matchable = [tools, roles, users].flatMap((one) =>
-      one.base ? [one.base, ...one.concrete.map((entity) => over(one.base ?? entity, entity))] : one.concrete,
+      one.base
+        ? [one.base, ...one.concrete.map((entity) => mergeTpvEntities(one.base ?? entity, entity))]
+        : one.concrete,
     );
     this.reachable = [...new Set([...matchable, ...this.destinations].flatMap((one) => [one, ...rulesInForce(one)]))];
     this.check(problems);
-    const described = matchable.flatMap((one) => [one, ...rulesInForce(one).map((rule) => over(one, rule))]);
-    for (const one of described) checkCircles(one, (name) => one.context.has(name) || this.context.has(name), problems);
-    noteLiftedBounds(described, this.destinations, problems);
+    const described = matchable.flatMap((one) => [
+      one,
+      ...rulesInForce(one).map((rule) => mergeTpvEntities(one, rule)),
+    ]);
+    for (const one of described)
+      checkResourceCycles(one, (name) => one.context.has(name) || this.context.has(name), problems);
+    reportOverriddenLimits(described, this.destinations, problems);
   }
 
   /** Returns the entities that match a job in TPV's order of increasing precedence: tool, roles, user. */
-  matching({ tool, user }: JobFacts): Matched[] {
+  matching({ tool, user }: JobRoutingInput): TpvEntityMatch[] {
     const found = [this.tools.match(`${tool.id}\n${tool.version}`, tool)];
     if (user.email !== '') {
       // Apply the default role only once, or it would override the previous role. As in Galaxy, every user has a
@@ -164,9 +179,9 @@ export class TpvRules {
   }
 
   /** Validates the reachable entities. Values that a later file overrides are skipped, since no job can use them. */
-  private check(problems: Problems): void {
+  private check(problems: RoutingProblemCollector): void {
     const names = this.reachable.flatMap((entity) => [...entity.context.keys()]);
-    const vocabulary = vocabularyOf([...this.context.keys(), ...names]);
+    const vocabulary = listTpvExpressionNames([...this.context.keys(), ...names]);
     const pieces = this.reachable.flatMap((entity) => [
       ...entity.code.values(),
       ...entity.params.values(),
@@ -189,39 +204,48 @@ export class TpvRules {
       }
     }
     for (const rule of this.reachable.flatMap((entity) => [...entity.rules.values()])) {
-      if (!rule.broken && !rule.code.has('if')) problems.add('error', rule.place, NO_CONDITION);
+      if (!rule.broken && !rule.code.has('if')) problems.add('error', rule.place, MISSING_CONDITION_MESSAGE);
     }
   }
 }
 
-export const NO_CONDITION = 'The rule has no `if`. Add one, or use the id of an earlier rule that has one.';
+export const MISSING_CONDITION_MESSAGE =
+  'The rule has no `if`. Add one, or use the id of an earlier rule that has one.';
 
 /** Returns an entity's rules, except those that a later file disabled with `if: False`. */
-function rulesInForce({ rules }: Entity): Entity[] {
+function rulesInForce({ rules }: TpvEntity): TpvEntity[] {
   return [...rules.values()].filter(({ code }) => code.get('if')?.source.trim() !== 'False');
 }
 
-function checkTop(source: Source, problems: Problems): RoutingProblem | undefined {
+function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector): RoutingProblem | undefined {
   const levels = [
     { part: source, name: 'the file', known: ['global', ...Object.keys(SECTIONS)] },
-    { part: section(source, 'global'), name: 'global', known: ['default_inherits', 'context', 'resource_pool_store'] },
+    {
+      part: getYamlSection(source, 'global'),
+      name: 'global',
+      known: ['default_inherits', 'context', 'resource_pool_store'],
+    },
   ];
   let broken: RoutingProblem | undefined;
   for (const { part, name, known } of levels) {
     for (const [key, value] of Object.entries(part.data)) {
-      if (value === null || known.includes(key) || isRemark(key)) continue;
+      if (value === null || known.includes(key) || isIgnorableYamlKey(key)) continue;
       const place = part.place(name, key);
       broken =
         key === 'pools'
           ? problems.add('waits', place, '`pools` is not supported. Remove it, and set `limits` in job_conf instead.')
-          : problems.add('error', place, strayText(key, known));
+          : problems.add('error', place, unknownKeyMessage(key, known));
     }
   }
   return broken;
 }
 
-function toolPattern(entity: Entity, addresses: ReturnType<typeof addressesIn>, problems: Problems): ToolPattern {
-  const pattern = new ToolPattern(entity.id, addresses);
+function toolPattern(
+  entity: TpvEntity,
+  addresses: ReturnType<typeof indexToolShedIds>,
+  problems: RoutingProblemCollector,
+): TpvToolPattern {
+  const pattern = new TpvToolPattern(entity.id, addresses);
   if (pattern.needsAddress || pattern.isForRepository) {
     const others = pattern.isForRepository ? ', and tools that are named after the repository' : '';
     const hint = 'To match another tool, add an entry for its full id; the entry may be empty.';
@@ -235,33 +259,36 @@ function toolPattern(entity: Entity, addresses: ReturnType<typeof addressesIn>, 
 }
 
 function readSection(
-  sources: readonly Source[],
+  sources: readonly RoutingYamlSource[],
   name: keyof typeof SECTIONS,
   baseId: string | undefined,
-  problems: Problems,
+  problems: RoutingProblemCollector,
 ): Entities {
-  const written = new Map<string, Entity[]>();
+  const written = new Map<string, TpvEntity[]>();
   const kind = name === 'destinations' ? 'destination' : 'job';
   for (const source of sources) {
-    const within = section(source, name);
+    const within = getYamlSection(source, name);
     for (const id of Object.keys(within.data)) {
       const earlier = written.get(id) ?? [];
       // Move a redefined entity to the end, so that it also overrides other matches from earlier files.
       written.delete(id);
-      written.set(id, [...earlier, readEntity(within, id, `${SECTIONS[name]} ${id}`, kind, problems)]);
+      written.set(id, [...earlier, parseTpvEntity(within, id, `${SECTIONS[name]} ${id}`, kind, problems)]);
     }
   }
   const all = withParents(written, problems);
   const base = all.find(({ id }) => id === baseId);
   // The default entity's id is not a pattern. A default destination accepts jobs only if it has a runner.
-  const isConcrete = (one: Entity) => !one.abstract && (one !== base || (name === 'destinations' && !!one.runner));
+  const isConcrete = (one: TpvEntity) => !one.abstract && (one !== base || (name === 'destinations' && !!one.runner));
   return { base, concrete: all.filter(isConcrete) };
 }
 
 /** Resolves `inherits`. `written` has each file's definition by id. A later file's parent overrides earlier files. */
-function withParents(written: ReadonlyMap<string, readonly Entity[]>, problems: Problems): Entity[] {
-  const done = new Map<string, Entity>();
-  const resolve = (id: string, children: readonly string[]): Entity => {
+function withParents(
+  written: ReadonlyMap<string, readonly TpvEntity[]>,
+  problems: RoutingProblemCollector,
+): TpvEntity[] {
+  const done = new Map<string, TpvEntity>();
+  const resolve = (id: string, children: readonly string[]): TpvEntity => {
     const known = done.get(id);
     if (known) return known;
     const [own, line] = [written.get(id) ?? [], [...children, id]];
@@ -281,7 +308,7 @@ function withParents(written: ReadonlyMap<string, readonly Entity[]>, problems: 
         { ...entity, broken: problems.add('error', entity.place, `The entity inherits from ${inherits}, ${why}.`) },
       ];
     });
-    const entity = { ...layers.reduce(over), abstract: own.some(({ abstract }) => abstract) };
+    const entity = { ...layers.reduce(mergeTpvEntities), abstract: own.some(({ abstract }) => abstract) };
     done.set(id, entity);
     return entity;
   };

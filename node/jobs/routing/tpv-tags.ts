@@ -1,27 +1,27 @@
 /** Compatibility and scoring of TPV's scheduling tags. */
-import { Halt } from './problems.js';
-import { TAG_KINDS, type Tags } from './tpv-entity.js';
+import { RoutingAbort } from './problems.js';
+import { TPV_TAG_KINDS, type TpvSchedulingTags } from './tpv-entity.js';
 
 const WEIGHT = { require: 2, prefer: 1, accept: 0, reject: -1 };
 
 /**
  * Merges two sets of tags; the stronger kind wins.
- * @throws `Halt` if a tag is both required and rejected
+ * @throws `RoutingAbort` if a tag is both required and rejected
  */
-export function combinedTags(one: Tags, other: Tags): Tags {
+export function mergeSchedulingTags(one: TpvSchedulingTags, other: TpvSchedulingTags): TpvSchedulingTags {
   const all = new Map(one);
   for (const [tag, kind] of other) {
     const held = all.get(tag) ?? 'accept';
     if ((held === 'require' && kind === 'reject') || (held === 'reject' && kind === 'require')) {
-      throw new Halt('fails', `The rules for this tool and this user both require and reject the tag ${tag}.`);
+      throw new RoutingAbort('fails', `The rules for this tool and this user both require and reject the tag ${tag}.`);
     }
-    all.set(tag, TAG_KINDS.indexOf(kind) > TAG_KINDS.indexOf(held) ? kind : held);
+    all.set(tag, TPV_TAG_KINDS.indexOf(kind) > TPV_TAG_KINDS.indexOf(held) ? kind : held);
   }
   return all;
 }
 
 /** Returns why the job's and destination's tags are incompatible, if so. As in TPV, that includes a tag both reject. */
-export function tagMismatch(job: Tags, destination: Tags): string | undefined {
+export function findSchedulingTagMismatch(job: TpvSchedulingTags, destination: TpvSchedulingTags): string | undefined {
   for (const [tag, kind] of job) {
     if (kind === 'require' && !destination.has(tag)) return `the job requires the tag ${tag}`;
     if (kind === 'reject' && destination.has(tag)) return `the job rejects the tag ${tag}`;
@@ -34,7 +34,7 @@ export function tagMismatch(job: Tags, destination: Tags): string | undefined {
 }
 
 /** Scores a destination by tags. Shared tags raise the score, and wanted tags that the job lacks lower it. */
-export function tagScore(job: Tags, destination: Tags): number {
+export function scoreDestinationTags(job: TpvSchedulingTags, destination: TpvSchedulingTags): number {
   let score = 0;
   for (const [tag, kind] of destination) {
     const wanted = job.get(tag);

@@ -8,14 +8,14 @@
 import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { readMarks, readState, stateFile } from '../handler/run-state.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { readRunMarkers, readRunStateFile, runStateFile } from '../handler/run-state.js';
 import type { RunSpec } from '../run-spec.js';
-import { BATCH_FENCE } from './bounds.js';
-import { runName } from './run-name.js';
-import type { Runner, RunState, Starting } from './runner.js';
-import type { Start } from './start.js';
-import { supervisorScript } from './supervisor.js';
+import { BATCH_RESOURCE_LIMIT_HOOKS } from './resource-limits.js';
+import { uniqueRunName } from './run-name.js';
+import type { JobRunner, RunStartContext, RunState } from './runner.js';
+import type { LaunchCommand } from './start.js';
+import { buildSupervisorScript } from './supervisor.js';
 
 export interface BatchJob {
   /** The job's name in the batch system, unique to this run. */
@@ -31,13 +31,13 @@ export interface BatchJob {
   arguments: readonly string[];
 }
 
-export interface Listed {
+export interface ListedBatchJob {
   id: string;
   name: string;
   state: RunState;
 }
 
-export type Gone = Extract<RunState, { is: 'gone' }>;
+export type TerminatedRunState = Extract<RunState, { is: 'gone' }>;
 
 /** Driver for a batch system. Every call has a deadline, and rejects if the system does not respond. */
 export interface BatchSystem {
@@ -45,9 +45,9 @@ export interface BatchSystem {
   /** Submits a job. `refused` is a permanent rejection that a retry would not fix. */
   submit(job: BatchJob): Promise<{ id: string } | { refused: string }>;
   /** Lists all jobs of the node's system user. */
-  list(): Promise<Listed[]>;
+  list(): Promise<ListedBatchJob[]>;
   /** Determines why a job ended, from its last `listed` state, if any, and the text of its `messages` file. */
-  explain(id: string, listed: Gone | undefined, messages: string): Promise<Gone>;
+  explain(id: string, listed: TerminatedRunState | undefined, messages: string): Promise<TerminatedRunState>;
   cancel(id: string): Promise<void>;
 }
 
@@ -57,11 +57,11 @@ interface Listing {
   /** Monotonic time at which the listing was requested. */
   at: number;
   /** Jobs by id, or undefined if the batch system did not respond (see `problem`). */
-  jobs: ReadonlyMap<string, Listed> | undefined;
+  jobs: ReadonlyMap<string, ListedBatchJob> | undefined;
   problem: string;
 }
 
-export class BatchRunner implements Runner {
+export class BatchRunner implements JobRunner {
   private listing: Listing | undefined;
   private isListing = false;
   /** Monotonic time at which each run was registered. An older listing cannot be expected to include it. */
@@ -73,15 +73,22 @@ export class BatchRunner implements Runner {
     private readonly options = BATCH_DEFAULTS,
   ) {}
 
-  async start(spec: RunSpec, start: Start, starting: Starting): Promise<string> {
+  async start(spec: RunSpec, start: LaunchCommand, starting: RunStartContext): Promise<string> {
     const { system } = this.deps;
     const { folder, cores, limits, batch } = spec;
-    const script = stateFile(folder, 'run.sh');
-    writeFileSync(script, supervisorScript(spec, { start, fence: BATCH_FENCE, isRemote: true }), { mode: 0o600 });
+    const script = runStateFile(folder, 'run.sh');
+    writeFileSync(script, buildSupervisorScript(spec, { start, fence: BATCH_RESOURCE_LIMIT_HOOKS, isRemote: true }), {
+      mode: 0o600,
+    });
     const job: BatchJob = {
-      ...{ name: nameOf(spec), script, messages: stateFile(folder, 'messages'), cores },
-      ...{ memoryMb: limits.memoryMbMax, walltimeMs: limits.walltimeMs },
-      ...{ gpus: batch?.gpus ?? 0, arguments: batch?.arguments ?? [] },
+      name: nameOf(spec),
+      script,
+      messages: runStateFile(folder, 'messages'),
+      cores,
+      memoryMb: limits.memoryMbMax,
+      walltimeMs: limits.walltimeMs,
+      gpus: batch?.gpus ?? 0,
+      arguments: batch?.arguments ?? [],
     };
     // Look for the job before retrying, because a submission without a response may have been accepted.
     const response = await this.retryUntilResponse(starting, async (failures) => {
@@ -92,12 +99,12 @@ export class BatchRunner implements Runner {
     return this.saveId(spec, response.id);
   }
 
-  async find(spec: RunSpec, starting: Starting): Promise<string | undefined> {
-    const savedId = readState(spec.folder, 'id');
+  async find(spec: RunSpec, starting: RunStartContext): Promise<string | undefined> {
+    const savedId = readRunStateFile(spec.folder, 'id');
     if (savedId) return this.saveId(spec, savedId);
     const id = await this.retryUntilResponse(starting, () => this.findByName(nameOf(spec)));
     // The job may have finished and been dropped from the listing while the node was down.
-    return id === undefined && !readMarks(spec.folder).isDone ? undefined : this.saveId(spec, id ?? 'unknown');
+    return id === undefined && !readRunMarkers(spec.folder).isDone ? undefined : this.saveId(spec, id ?? 'unknown');
   }
 
   async state(spec: RunSpec, id: string): Promise<RunState> {
@@ -112,7 +119,7 @@ export class BatchRunner implements Runner {
     const state = listing.jobs.get(id)?.state;
     if (state?.is === 'queued') return { is: 'queued', why: `waiting in ${system.name} as job ${id} (${state.why})` };
     if (state?.is === 'running') return state;
-    return system.explain(id, state, readState(spec.folder, 'messages') ?? '');
+    return system.explain(id, state, readRunStateFile(spec.folder, 'messages') ?? '');
   }
 
   changed(): Promise<void> {
@@ -126,7 +133,7 @@ export class BatchRunner implements Runner {
 
   async release(spec: RunSpec, id: string): Promise<void> {
     this.since.delete(id);
-    if (!readMarks(spec.folder).isDone) this.cancel(spec, id);
+    if (!readRunMarkers(spec.folder).isDone) this.cancel(spec, id);
   }
 
   close(): void {
@@ -136,7 +143,7 @@ export class BatchRunner implements Runner {
   private saveId({ folder }: RunSpec, id: string): string {
     this.since.set(id, this.deps.clock.monotonic());
     try {
-      writeFileSync(stateFile(folder, 'id'), id, { mode: 0o600 });
+      writeFileSync(runStateFile(folder, 'id'), id, { mode: 0o600 });
     } catch {
       // Without the id file, the submitted job can still be found by name.
     }
@@ -147,7 +154,10 @@ export class BatchRunner implements Runner {
     return (await this.deps.system.list()).find((job) => job.name === name)?.id;
   }
 
-  private async retryUntilResponse<T>({ signal, tell }: Starting, ask: (failures: number) => Promise<T>): Promise<T> {
+  private async retryUntilResponse<T>(
+    { signal, tell }: RunStartContext,
+    ask: (failures: number) => Promise<T>,
+  ): Promise<T> {
     const { clock, system } = this.deps;
     for (let failures = 0; ; failures++) {
       try {
@@ -156,7 +166,7 @@ export class BatchRunner implements Runner {
         tell(`${system.name} is not accepting jobs at the moment (${describeError(error)})`);
       }
       const { retryMs, retryMaxMs } = this.options;
-      await sleep(clock, pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
+      await sleep(clock, getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
     }
   }
 
@@ -181,5 +191,5 @@ export class BatchRunner implements Runner {
 
 /** Returns a batch job name that is unique even if several nodes share a batch system and a user. */
 function nameOf({ job, attempt, folder }: RunSpec): string {
-  return runName(`${job}-${attempt}`, folder);
+  return uniqueRunName(`${job}-${attempt}`, folder);
 }

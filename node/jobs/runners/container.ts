@@ -6,10 +6,10 @@
  * image's entry point. The engines' command lines are used because their sockets and libraries all differ.
  */
 import { toolErrors } from '../../toolbox/errors.js';
-import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
-import type { ContainerPlace } from '../run-spec.js';
-import { type Enclosure, marker, mounts } from './enclosed.js';
-import { runName } from './run-name.js';
+import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
+import type { ContainerSpec } from '../run-spec.js';
+import { listSandboxMounts, runMarkerVariable, type SandboxedRun } from './enclosed.js';
+import { uniqueRunName } from './run-name.js';
 
 const PROCESSES_MAX = 4096;
 
@@ -26,19 +26,19 @@ export interface ContainerCommand {
  * @throws `toolbox/image` for an invalid image name
  */
 export function containerCommand(
-  run: Enclosure,
-  place: ContainerPlace,
+  run: SandboxedRun,
+  place: ContainerSpec,
   user: { uid: number; gid: number },
 ): ContainerCommand {
-  return keepsImages(place.engine) ? ociCommand(run, place, user) : apptainerCommand(run, place);
+  return hasImageStore(place.engine) ? ociCommand(run, place, user) : apptainerCommand(run, place);
 }
 
-function ociCommand(run: Enclosure, place: ContainerPlace, { uid, gid }: { uid: number; gid: number }) {
+function ociCommand(run: SandboxedRun, place: ContainerSpec, { uid, gid }: { uid: number; gid: number }) {
   const { spec, cwd, entry } = run;
   const { engine, image, pull, network, limits, confined, engineEnvironment } = place;
   if (!/^[a-z0-9][a-z0-9._:/@-]*$/i.test(image)) throw toolErrors('image', { image });
   const name = containerName(run);
-  const [variable, value] = marker(run);
+  const [variable, value] = runMarkerVariable(run);
   const argv = [
     ...[engine, 'run', '--rm', `--name=${name}`, `--pull=${pull ? 'missing' : 'never'}`],
     ...(network ? [] : ['--network=none']),
@@ -49,7 +49,7 @@ function ociCommand(run: Enclosure, place: ContainerPlace, { uid, gid }: { uid: 
     ...(confined ? ['--read-only'] : []),
     ...(limits ? [`--cpus=${spec.cores}`, `--memory=${spec.memoryMb}m`, `--pids-limit=${PROCESSES_MAX}`] : []),
     `--env=${variable}=${value}`,
-    ...mounts(run, place).map((mount) => {
+    ...listSandboxMounts(run, place).map((mount) => {
       const fields = ['type=bind', `source=${mount.path}`, `target=${mount.at}`];
       return `--mount=${csv([...fields, ...(mount.writable ? [] : ['readonly'])])}`;
     }),
@@ -60,15 +60,15 @@ function ociCommand(run: Enclosure, place: ContainerPlace, { uid, gid }: { uid: 
 }
 
 /** Builds an Apptainer command. It needs no kill command: its PID namespace ends with the node's child process. */
-function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerCommand {
+function apptainerCommand(run: SandboxedRun, place: ContainerSpec): ContainerCommand {
   const { engine, image, network, engineEnvironment } = place;
   if (image.startsWith('-') || /[\0\r\n]/.test(image) || image.trim() === '') throw toolErrors('image', { image });
-  const [variable, value] = marker(run);
+  const [variable, value] = runMarkerVariable(run);
   const argv = [
     // Silence the engine's warnings, because wrappers with an old profile treat any stderr output as a failure.
     ...[engine, '--silent', 'exec', '--containall', '--cleanenv', '--no-home', '--no-privs'],
     ...(network ? [] : ['--net', '--network=none']),
-    ...mounts(run, place).map((mount) => {
+    ...listSandboxMounts(run, place).map((mount) => {
       const fields = ['type=bind', `source=${mount.path}`, `destination=${mount.at}`];
       return `--mount=${csv([...fields, ...(mount.writable ? [] : ['ro'])])}`;
     }),
@@ -80,8 +80,8 @@ function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerComma
 }
 
 /** Returns a container name that is unique even if two nodes on one machine run the same job. */
-export function containerName({ spec, purpose }: Pick<Enclosure, 'spec' | 'purpose'>): string {
-  const name = runName(`job-${spec.job}-${spec.attempt}`, spec.folder);
+export function containerName({ spec, purpose }: Pick<SandboxedRun, 'spec' | 'purpose'>): string {
+  const name = uniqueRunName(`job-${spec.job}-${spec.attempt}`, spec.folder);
   return purpose === 'tool' ? name : `${name}-${purpose}`;
 }
 

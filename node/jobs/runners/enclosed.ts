@@ -4,12 +4,18 @@
  * The environment is passed as a file that the shell sources. Command lines are visible to all local processes, and the
  * engines' own environment files either cannot hold newlines or are interpreted as shell code.
  */
-import { isConfined, RUN_MARKER, type RunPlace, type RunSpec, runPaths } from '../run-spec.js';
+import {
+  getRunFolderPaths,
+  isConfinedAsUntrusted,
+  RUN_MARKER_VARIABLE,
+  type RunSpec,
+  type SandboxOrContainer,
+} from '../run-spec.js';
 
 /** Maximum number of read-only mounts. Each repeats its path, and the system limits arguments to about 2 MiB. */
 const READS_MAX = 4000;
 
-export interface Enclosure {
+export interface SandboxedRun {
   spec: Pick<RunSpec, 'job' | 'attempt' | 'folder' | 'cores' | 'memoryMb'>;
   purpose: 'tool' | 'version' | 'index';
   cwd: string;
@@ -23,14 +29,14 @@ export interface Enclosure {
  * Builds the entry script. A shell that is PID 1 ignores SIGTERM, so the script forwards it to all other processes. It
  * does so only as PID 1, because otherwise those processes would not all belong to the tool.
  */
-export function entryScript(options: { entered: string; environment: string; script: string }): string {
+export function buildEntryScript(options: { entered: string; environment: string; script: string }): string {
   const { entered, environment, script } = options;
   return [
-    `: >${quoted(entered)} || exit 125`,
-    `. ${quoted(environment)} || exit 125`,
-    `[ "$$" -eq 1 ] || exec /bin/sh ${quoted(script)}`,
+    `: >${quoteForShell(entered)} || exit 125`,
+    `. ${quoteForShell(environment)} || exit 125`,
+    `[ "$$" -eq 1 ] || exec /bin/sh ${quoteForShell(script)}`,
     `trap 'trap "" TERM; kill -TERM -1 2>/dev/null' TERM`,
-    `/bin/sh ${quoted(script)} &`,
+    `/bin/sh ${quoteForShell(script)} &`,
     'tool=$!',
     // Loop, because a signal interrupts `wait` while the tool is still running.
     'while :; do wait "$tool"; code=$?; kill -0 "$tool" 2>/dev/null || exit "$code"; done',
@@ -41,32 +47,35 @@ export function entryScript(options: { entered: string; environment: string; scr
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 /** Builds a script that exports all variables except PATH. Throws if a name is not a valid shell variable name. */
-export function environmentScript(environment: Readonly<Record<string, string>>): string {
+export function buildEnvironmentScript(environment: Readonly<Record<string, string>>): string {
   return Object.entries(environment)
     .filter(([name]) => name !== 'PATH')
     .map(([name, value]) => {
       if (!NAME.test(name))
         throw new Error(`the tool's environment variable ${JSON.stringify(name)} has an invalid name`);
-      return `export ${name}=${quoted(value)}\n`;
+      return `export ${name}=${quoteForShell(value)}\n`;
     })
     .join('');
 }
 
-export function quoted(text: string): string {
+export function quoteForShell(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** Returns the run's mounts, parents first, so that later mounts can be nested in earlier ones. */
-export function mounts(run: Enclosure, place: RunPlace): { path: string; at: string; writable: boolean }[] {
+export function listSandboxMounts(
+  run: SandboxedRun,
+  place: SandboxOrContainer,
+): { path: string; at: string; writable: boolean }[] {
   const { folder } = run.spec;
-  const paths = runPaths(folder);
+  const paths = getRunFolderPaths(folder);
   if (place.reads.length > READS_MAX) {
     throw new Error(
       `The job reads ${place.reads.length} files, but the limit in a container or sandbox is ${READS_MAX}.`,
     );
   }
   // Keep the run's folder read-only for confined tools, which could otherwise replace the node's files with links.
-  const own = isConfined(place)
+  const own = isConfinedAsUntrusted(place)
     ? [
         { path: folder, writable: false },
         ...[paths.working, paths.outputs, paths.temporary, paths.home].map((path) => ({ path, writable: true })),
@@ -80,8 +89,8 @@ export function mounts(run: Enclosure, place: RunPlace): { path: string; at: str
 }
 
 /** Returns the environment variable by which the node finds the run's processes, even after a restart. */
-export function marker({ spec }: Enclosure): readonly [string, string] {
-  return [RUN_MARKER, spec.folder];
+export function runMarkerVariable({ spec }: SandboxedRun): readonly [string, string] {
+  return [RUN_MARKER_VARIABLE, spec.folder];
 }
 
 function depth(path: string): number {

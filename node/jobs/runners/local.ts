@@ -1,5 +1,5 @@
 /**
- * Starts a handler's child processes; the only module in a handler that imports child_process. `runLocal` runs short
+ * Starts a handler's child processes; the only module in a handler that imports child_process. `runLocalProcess` runs short
  * tasks (indexing, version commands) in their own process group, with log and time limits. The other functions start
  * supervisor shells (local-runner.ts) and batch system commands.
  *
@@ -10,13 +10,13 @@ import { execFile, spawn } from 'node:child_process';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { DISK_FULL, isNoRoom } from '../room.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { DISK_FULL_MESSAGE, isOutOfSpaceError } from '../disk-space.js';
 
 /** How long to keep reading output after the process exits, in case a child still holds the pipe open. */
 const DRAIN_MS = 2000;
 
-export interface LocalOptions {
+export interface LocalProcessOptions {
   /** Program and arguments. */
   argv: readonly string[];
   /** Command that stops anything that outlives the program, such as a container started by a daemon. */
@@ -30,7 +30,7 @@ export interface LocalOptions {
   killGraceMs: number;
 }
 
-export interface LocalEnd {
+export interface LocalProcessResult {
   exitCode: number | null;
   signal: NodeJS.Signals | null;
   /**
@@ -41,17 +41,17 @@ export interface LocalEnd {
   stderrBytes: number;
 }
 
-export interface LocalRun {
+export interface LocalProcessHandle {
   /** Leader of the process group; undefined when it could not be started. */
   readonly pid: number | undefined;
-  readonly ended: Promise<LocalEnd>;
+  readonly ended: Promise<LocalProcessResult>;
   /** Sends SIGTERM to the process group, and SIGKILL after the grace period. */
   stop(): void;
   /** Sends SIGKILL immediately. Used when the handler is exiting. */
   kill(): void;
 }
 
-export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRun {
+export function runLocalProcess(deps: { clock: Clock }, options: LocalProcessOptions): LocalProcessHandle {
   const [program = '/bin/sh', ...args] = options.argv;
   const child = spawn(program, args, {
     cwd: options.cwd,
@@ -60,27 +60,31 @@ export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRu
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const timers: Cancel[] = [];
-  let stopped: LocalEnd['stopped'];
-  const stop = (reason: LocalEnd['stopped']) => {
+  let stopped: LocalProcessResult['stopped'];
+  const stop = (reason: LocalProcessResult['stopped']) => {
     if (stopped !== undefined) return;
     stopped = reason;
-    signalGroup(child.pid, 'SIGTERM');
+    signalProcessGroup(child.pid, 'SIGTERM');
     timers.push(deps.clock.after(options.killGraceMs, kill));
   };
   const kill = () => {
     if (options.end !== undefined) runDetached(options.end, options.environment);
-    signalGroup(child.pid, 'SIGKILL');
+    signalProcessGroup(child.pid, 'SIGKILL');
   };
   const limit = (message: string) => stop({ by: 'limit', message });
   if (options.walltimeMs !== null) {
     const { walltimeMs } = options;
     timers.push(
       deps.clock.after(walltimeMs, () =>
-        limit(`The job ran longer than its time limit of ${describeMs(walltimeMs)} and was stopped.`),
+        limit(`The job ran longer than its time limit of ${formatTimeLimit(walltimeMs)} and was stopped.`),
       ),
     );
   }
-  const bounded = { bytesMax: options.logBytesMax, limit, full: () => stop({ by: 'room', message: DISK_FULL }) };
+  const bounded = {
+    bytesMax: options.logBytesMax,
+    limit,
+    full: () => stop({ by: 'room', message: DISK_FULL_MESSAGE }),
+  };
   const stdout = record(child.stdout, options.stdoutFile, 'standard output', bounded);
   const stderr = record(child.stderr, options.stderrFile, 'standard error', bounded);
   const exited = new Promise<{ exitCode: number | null; signal: NodeJS.Signals | null }>((resolve) => {
@@ -92,10 +96,10 @@ export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRu
       resolve({ exitCode: null, signal: null });
     });
   });
-  const finish = async (): Promise<LocalEnd> => {
+  const finish = async (): Promise<LocalProcessResult> => {
     const end = await exited;
     // Kill leftover background processes, which could otherwise write to files that have already been stored.
-    if (stopped === undefined) signalGroup(child.pid, 'SIGKILL');
+    if (stopped === undefined) signalProcessGroup(child.pid, 'SIGKILL');
     else kill();
     for (const cancel of timers) cancel();
     const timeout = new AbortController();
@@ -125,7 +129,7 @@ function runDetached([program = '', ...args]: readonly string[], env: Record<str
   spawn(program, args, { env, detached: true, stdio: 'ignore' }).on('error', () => {});
 }
 
-export function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
+export function signalProcessGroup(pid: number | undefined, signal: NodeJS.Signals): void {
   if (pid === undefined) return;
   try {
     process.kill(-pid, signal);
@@ -153,7 +157,7 @@ async function record(
         await handle.writeFile(chunk.length > remaining ? chunk.subarray(0, remaining) : chunk);
       } catch (error) {
         dropping = true;
-        if (isNoRoom(error)) bound.full();
+        if (isOutOfSpaceError(error)) bound.full();
         else bound.limit(`The ${name} could not be saved: ${(error as Error).message}.`);
         continue;
       }
@@ -171,7 +175,7 @@ async function record(
   return bytes;
 }
 
-export function describeMs(ms: number): string {
+export function formatTimeLimit(ms: number): string {
   return ms >= 120_000 ? `${Math.round(ms / 60_000)} minutes` : `${ms / 1000} seconds`;
 }
 
@@ -189,7 +193,10 @@ export interface WaitingShell {
   dismiss(): void;
 }
 
-export function waitingShell([program = '', ...args]: readonly string[], env: Record<string, string>): WaitingShell {
+export function spawnWaitingShell(
+  [program = '', ...args]: readonly string[],
+  env: Record<string, string>,
+): WaitingShell {
   const child = spawn(program, args, { cwd: '/', env, detached: true, stdio: ['pipe', 'pipe', 'ignore'] });
   let wake = () => {};
   const nextChange = () =>
@@ -227,14 +234,16 @@ export function waitingShell([program = '', ...args]: readonly string[], env: Re
 }
 
 /** Runs a program and captures its output. `exitCode` is null on a timeout, and `said` is the tail of stderr. */
-export type Ask = (argv: readonly string[]) => Promise<{ exitCode: number | null; stdout: string; said: string }>;
+export type ExecCommand = (
+  argv: readonly string[],
+) => Promise<{ exitCode: number | null; stdout: string; said: string }>;
 
 const COMMAND_TIMEOUT_MS = 60_000;
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 const COMMAND_CONCURRENCY = 8;
 
-export function asking(environment: Record<string, string>): Ask {
-  const semaphore = new Limit(COMMAND_CONCURRENCY);
+export function createCommandExecutor(environment: Record<string, string>): ExecCommand {
+  const semaphore = new Semaphore(COMMAND_CONCURRENCY);
   const options = {
     env: environment,
     timeout: COMMAND_TIMEOUT_MS,

@@ -4,30 +4,30 @@
  * This file defines the runner interface. A runner starts a run's supervisor and tracks it by an id that survives node
  * restarts. The tool's exit status is in the run's marker files, which the collector reads.
  */
-import type { Failure } from '../destination.js';
+import type { RunFailureReason } from '../destination.js';
 import type { RunSpec } from '../run-spec.js';
-import type { Start } from './start.js';
+import type { LaunchCommand } from './start.js';
 
 export type RunState =
   /** The run has not started. `why` is a clause for the job's owner. */
   | { is: 'queued'; why: string }
   | { is: 'running' }
   /** The run no longer exists. `failure` is set if a retry would fail in the same way. */
-  | { is: 'gone'; why: string; failure?: Failure };
+  | { is: 'gone'; why: string; failure?: RunFailureReason };
 
-export interface Starting {
+export interface RunStartContext {
   signal: AbortSignal;
   /** Reports why the start is delayed. */
   tell(why: string): void;
 }
 
-export interface Runner {
+export interface JobRunner {
   /**
    * Starts a run and resolves with its id, which is also saved in the run's state. Rejects with a user-facing message.
    */
-  start(spec: RunSpec, start: Start, starting: Starting): Promise<string>;
+  start(spec: RunSpec, start: LaunchCommand, starting: RunStartContext): Promise<string>;
   /** Returns the id of a run that another process started, or undefined if it never started. */
-  find(spec: RunSpec, starting: Starting): Promise<string | undefined>;
+  find(spec: RunSpec, starting: RunStartContext): Promise<string | undefined>;
   state(spec: RunSpec, id: string): Promise<RunState>;
   /** Resolves when the run's state or marker files should be checked again. */
   changed(spec: RunSpec, id: string): Promise<void>;

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasOption } from './program-option.js';
+import { programSupportsOption } from './program-option.js';
 
 const OPTION = 'disable-userns';
 /** Maximum size of a binary to search. bubblewrap is less than a tenth of this. */
@@ -15,7 +15,7 @@ const NAMESPACES_MAX = '/proc/sys/user/max_user_namespaces';
 const known = new Map<string, boolean>();
 
 /** Whether bubblewrap can disable user namespaces. False if it is setuid or the system has no user namespaces. */
-export function canSealUsers(path: string): boolean {
+export function canDisableUserNamespaces(path: string): boolean {
   for (const folder of path.split(':').filter((one) => one.startsWith('/'))) {
     const file = join(folder, 'bwrap');
     // PATH may name a folder that this user cannot enter, for which `statSync` throws.
@@ -24,7 +24,10 @@ export function canSealUsers(path: string): boolean {
     const key = `${file} ${stat.mtimeMs}`;
     const can =
       known.get(key) ??
-      (stat.size <= BYTES_MAX && (stat.mode & 0o4000) === 0 && hasOption(file, OPTION) && hasUserNamespaces());
+      (stat.size <= BYTES_MAX &&
+        (stat.mode & 0o4000) === 0 &&
+        programSupportsOption(file, OPTION) &&
+        hasUserNamespaces());
     known.set(key, can);
     return can;
   }

@@ -4,8 +4,8 @@
  *
  * /tmp is a folder of the run on disk, because a tmpfs would let a tool use unlimited memory.
  */
-import type { SandboxPlace } from '../run-spec.js';
-import { type Enclosure, marker, mounts } from './enclosed.js';
+import type { SandboxSpec } from '../run-spec.js';
+import { listSandboxMounts, runMarkerVariable, type SandboxedRun } from './enclosed.js';
 
 /** A system folder that programs need. `link` is its target if it is a symbolic link. */
 export interface SystemFolder {
@@ -15,8 +15,8 @@ export interface SystemFolder {
 
 /** Builds the sandbox command. `sealed` disables nested user namespaces, which expose much of the kernel. */
 export function sandboxCommand(
-  run: Enclosure,
-  place: SandboxPlace,
+  run: SandboxedRun,
+  place: SandboxSpec,
   system: readonly SystemFolder[],
   path: string,
   sealed: boolean,
@@ -29,14 +29,18 @@ export function sandboxCommand(
       );
     }
   }
-  const [variable, value] = marker(run);
+  const [variable, value] = runMarkerVariable(run);
   return [
     'bwrap',
     ...system.flatMap(({ path: one, link }) =>
       link === undefined ? ['--ro-bind', one, one] : ['--symlink', link, one],
     ),
     ...['--proc', '/proc', '--dev', '/dev'],
-    ...mounts(run, place).flatMap((mount) => [mount.writable ? '--bind' : '--ro-bind', mount.path, mount.at]),
+    ...listSandboxMounts(run, place).flatMap((mount) => [
+      mount.writable ? '--bind' : '--ro-bind',
+      mount.path,
+      mount.at,
+    ]),
     ...['--chdir', run.cwd, '--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
     ...(sealed ? ['--unshare-user', '--disable-userns'] : []),
     ...['--clearenv', '--setenv', 'PATH', path, '--setenv', variable, value],

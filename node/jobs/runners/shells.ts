@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import { type WaitingShell, waitingShell } from './local.js';
-import { STANDING_SUPERVISOR } from './standing-supervisor.js';
+import { spawnWaitingShell, type WaitingShell } from './local.js';
+import { REUSABLE_SUPERVISOR_SCRIPT } from './reusable-supervisor.js';
 
 /** Delay before spawning a spare shell, so that the blocking spawn does not hold up reporting the job's start. */
 const SPARE_AFTER_MS = 1;
@@ -18,17 +18,17 @@ const READY_MS = 10_000;
 /**
  * Returns the path of bash for the reusable supervisor. Linux only, because the script reopens pipes through /dev/fd.
  */
-export function bashOfThisMachine(): string | undefined {
+export function findSupervisorBash(): string | undefined {
   return process.platform === 'linux' ? ['/bin/bash', '/usr/bin/bash'].find((file) => existsSync(file)) : undefined;
 }
 
-export interface Shell extends WaitingShell {
+export interface SupervisorShell extends WaitingShell {
   /** Whether the shell is a reusable supervisor. Otherwise it supervises one run with the script from supervisor.ts. */
   readonly isStanding: boolean;
 }
 
-export class Shells {
-  private readonly idle: Shell[] = [];
+export class SupervisorShellPool {
+  private readonly idle: SupervisorShell[] = [];
   private cancelSpare: Cancel = () => {};
   private cancelTrim: Cancel | undefined;
   private isClosed = false;
@@ -41,7 +41,7 @@ export class Shells {
   }
 
   /** Returns a shell that is ready for a run. The shell is dead if no process could be started. */
-  async take(): Promise<Shell> {
+  async take(): Promise<SupervisorShell> {
     let shell = this.idle.pop();
     while (shell !== undefined && !shell.isAlive) shell = this.idle.pop();
     shell ??= this.spawn(this.options.bash);
@@ -54,7 +54,7 @@ export class Shells {
   }
 
   /** Returns a shell to the pool after it has finished a run and reported that it is free. */
-  giveBack(shell: Shell): void {
+  giveBack(shell: SupervisorShell): void {
     if (this.isClosed) {
       shell.dismiss();
       return;
@@ -81,19 +81,19 @@ export class Shells {
     });
   }
 
-  private spawn(bash: string | undefined): Shell {
+  private spawn(bash: string | undefined): SupervisorShell {
     const environment = { PATH: `${this.options.path}:/usr/bin:/bin` };
     // Pass the script in a variable to keep it out of `ps`. Without --norc, bash treats a socket on stdin as a remote
     // login.
     const shell =
       bash === undefined
-        ? waitingShell(
+        ? spawnWaitingShell(
             ['/bin/sh', '-c', 'exec >/dev/null; IFS= read -r script && . "$script"', 'galaxy-run'],
             environment,
           )
-        : waitingShell([bash, '--norc', '-c', 'export -n SCRIPT; eval "$SCRIPT"', 'galaxy-run'], {
+        : spawnWaitingShell([bash, '--norc', '-c', 'export -n SCRIPT; eval "$SCRIPT"', 'galaxy-run'], {
             ...environment,
-            SCRIPT: STANDING_SUPERVISOR,
+            SCRIPT: REUSABLE_SUPERVISOR_SCRIPT,
           });
     return Object.assign(shell, { isStanding: bash !== undefined });
   }

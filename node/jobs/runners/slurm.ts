@@ -1,6 +1,6 @@
 /** Slurm driver that uses the command line tools, because few clusters offer the REST API or DRMAA. */
-import type { BatchJob, BatchSystem, Gone, Listed } from './batch.js';
-import type { Ask } from './local.js';
+import type { BatchJob, BatchSystem, ListedBatchJob, TerminatedRunState } from './batch.js';
+import type { ExecCommand } from './local.js';
 import type { RunState } from './runner.js';
 
 /** Matches Slurm's terminal job states. */
@@ -9,10 +9,10 @@ const WAITING = /^(PENDING|CONFIGURING|REQUEUE)/;
 /** Matches temporary sbatch errors: the controller is down or overloaded, or the user's submit limit is reached. */
 const TRANSIENT_ERROR = /unable to contact|timed out|temporarily|socket|connect|zero bytes|munge|MaxSubmit|GrpSubmit/i;
 
-export class Slurm implements BatchSystem {
+export class SlurmBatchSystem implements BatchSystem {
   readonly name = 'Slurm';
 
-  constructor(private readonly exec: Ask) {}
+  constructor(private readonly exec: ExecCommand) {}
 
   async submit(job: BatchJob): Promise<{ id: string } | { refused: string }> {
     // Reject other clusters, because the job would be queried and cancelled in the wrong one.
@@ -26,7 +26,7 @@ export class Slurm implements BatchSystem {
     return { refused: said };
   }
 
-  async list(): Promise<Listed[]> {
+  async list(): Promise<ListedBatchJob[]> {
     const { exitCode, stdout, said } = await this.exec([
       'squeue',
       '--me',
@@ -45,7 +45,7 @@ export class Slurm implements BatchSystem {
   }
 
   /** Determines why a job ended. Falls back to sacct, because the controller forgets a job after five minutes. */
-  async explain(id: string, listed: Gone | undefined, messages: string): Promise<Gone> {
+  async explain(id: string, listed: TerminatedRunState | undefined, messages: string): Promise<TerminatedRunState> {
     if (/exceeded memory limit|oom[-_]kill/i.test(messages)) return ended('OUT_OF_MEMORY');
     if (/due to time limit/i.test(messages)) return ended('TIMEOUT');
     if (listed !== undefined) return listed;
@@ -85,7 +85,7 @@ function stateOf(state: string, reason: string): RunState {
   return WAITING.test(state) ? { is: 'queued', why: reason === 'None' ? 'just submitted' : reason } : { is: 'running' };
 }
 
-function ended(state: string): Gone {
+function ended(state: string): TerminatedRunState {
   if (state === 'OUT_OF_MEMORY')
     return { is: 'gone', why: 'Slurm killed the job for exceeding its memory limit', failure: 'memory_limit_reached' };
   if (state === 'TIMEOUT' || state === 'DEADLINE') {

@@ -4,53 +4,60 @@
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
-import { isolatedStart } from '../isolation/isolated-start.js';
+import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
+import { buildIsolatedCommand } from '../isolation/isolated-start.js';
 import { replaceFile } from '../outputs/work-files.js';
-import type { RunPlace, RunSpec, RunWork } from '../run-spec.js';
-import { isConfined, runPaths } from '../run-spec.js';
+import type { RunSpec, RunWorkload, SandboxOrContainer } from '../run-spec.js';
+import { getRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
 import { containerCommand } from './container.js';
-import { type Enclosure, entryScript, environmentScript, quoted } from './enclosed.js';
+import { buildEntryScript, buildEnvironmentScript, quoteForShell, type SandboxedRun } from './enclosed.js';
 import { type SystemFolder, sandboxCommand } from './sandbox.js';
-import { canSealUsers } from './sandbox-program.js';
+import { canDisableUserNamespaces } from './sandbox-program.js';
 
-export type CommandWork = Extract<RunWork, { kind: 'command' }>;
+export type ToolCommandWorkload = Extract<RunWorkload, { kind: 'command' }>;
 
-export interface Start {
+export interface LaunchCommand {
   argv: string[];
   environment: Record<string, string>;
   /** Command that stops anything that outlives the process, such as a container. */
   end?: string[] | undefined;
 }
 
-export interface ToStart {
+export interface ScriptLaunchRequest {
   script: string;
   cwd: string;
   /** The script's environment variables, including PATH. */
   environment: Record<string, string>;
-  purpose: Enclosure['purpose'];
+  purpose: SandboxedRun['purpose'];
 }
 
 const BASH = 'if [ -z "$BASH_VERSION" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi';
 
-export function startOf(spec: RunSpec, work: CommandWork, start: ToStart): Start {
-  const paths = runPaths(spec.folder);
+export function prepareLaunchCommand(
+  spec: RunSpec,
+  work: ToolCommandWorkload,
+  start: ScriptLaunchRequest,
+): LaunchCommand {
+  const paths = getRunFolderPaths(spec.folder);
   const { place } = work;
   const { environment, cwd, purpose } = start;
   const script = work.setUp === undefined ? start.script : writeSetUp(spec, work.setUp, start.script);
-  if (work.isolation) return isolatedStart(spec.folder, work.isolation, { ...start, script });
+  if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
-  replaceFile(paths.environment, environmentScript(environment));
-  replaceFile(paths.entry, entryScript({ entered: paths.entered, environment: paths.environment, script }));
+  replaceFile(paths.environment, buildEnvironmentScript(environment));
+  replaceFile(paths.entry, buildEntryScript({ entered: paths.entered, environment: paths.environment, script }));
   const { sharedHome } = work;
-  const writes = isConfined(place) || sharedHome === undefined ? [] : [sharedHome];
+  const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const run: Enclosure = { spec, purpose, cwd, writes, entry: paths.entry };
-  const existing: RunPlace = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
+  const run: SandboxedRun = { spec, purpose, cwd, writes, entry: paths.entry };
+  const existing: SandboxOrContainer = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
   const { PATH = '' } = environment;
   if (existing.kind === 'sandbox') {
-    return { argv: sandboxCommand(run, existing, systemFolders(), PATH, canSealUsers(PATH)), environment: { PATH } };
+    return {
+      argv: sandboxCommand(run, existing, systemFolders(), PATH, canDisableUserNamespaces(PATH)),
+      environment: { PATH },
+    };
   }
   const user = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const command = containerCommand(run, existing, user);
@@ -58,12 +65,12 @@ export function startOf(spec: RunSpec, work: CommandWork, start: ToStart): Start
 }
 
 /** Returns why the tool never started, or undefined if it did. `lastWords` lazily reads the tail of stderr. */
-export function notStarted(
+export function describeLaunchFailure(
   spec: RunSpec,
-  work: CommandWork,
+  work: ToolCommandWorkload,
   { exitCode, lastWords }: { exitCode: number | null; lastWords: () => string },
 ): string | undefined {
-  const paths = runPaths(spec.folder);
+  const paths = getRunFolderPaths(spec.folder);
   const { place } = work;
   // Check the marker only on failure, because a successful tool may have emptied its temporary folder.
   const mark = work.isolation ? paths.shellLog : place && paths.entered;
@@ -72,7 +79,7 @@ export function notStarted(
     const reason = errorLine === '' ? '' : `: ${errorLine.replace(/\.$/, '')}`;
     if (place?.kind !== 'container') return `The sandbox for this tool could not be started${reason}.`;
     const { engine, image } = place;
-    const isAbsent = !place.pull && keepsImages(engine) && /image/i.test(errorLine);
+    const isAbsent = !place.pull && hasImageStore(engine) && /image/i.test(errorLine);
     const hint = isAbsent
       ? ` Images are not downloaded automatically; ask the administrator to run "${engine} pull ${image}".`
       : '';
@@ -85,8 +92,8 @@ export function notStarted(
   return undefined;
 }
 
-/** Whether the reason from `notStarted` is a path that was removed between the planning of the mounts and the start. */
-export function hasPathVanished(reason: string): boolean {
+/** Whether the reason from `describeLaunchFailure` is a path that was removed between the planning of the mounts and the start. */
+export function isVanishedMountError(reason: string): boolean {
   return /bwrap: Can't .*: (No such file or directory|Read-only file system)/.test(reason);
 }
 
@@ -95,18 +102,18 @@ export function hasPathVanished(reason: string): boolean {
  * tools.
  */
 function writeSetUp(spec: RunSpec, text: string, script: string): string {
-  const paths = runPaths(spec.folder);
+  const paths = getRunFolderPaths(spec.folder);
   const first = `${paths.setUp}.first`;
   replaceFile(paths.setUp, text);
-  const failed = quoted(paths.setUpFailed);
+  const failed = quoteForShell(paths.setUpFailed);
   replaceFile(
     first,
     [
       BASH,
       `trap ': >${failed}' EXIT`,
-      `. ${quoted(paths.setUp)} || exit 1`,
+      `. ${quoteForShell(paths.setUp)} || exit 1`,
       'trap - EXIT',
-      `exec /bin/sh ${quoted(script)}`,
+      `exec /bin/sh ${quoteForShell(script)}`,
       '',
     ].join('\n'),
   );

@@ -7,49 +7,49 @@
  * directly, every `> /dev/stderr` would truncate them.
  */
 
-import { stateFolder } from '../handler/run-state.js';
-import { type RunSpec, runPaths } from '../run-spec.js';
-import type { Fence } from './bounds.js';
-import { quoted } from './enclosed.js';
-import type { Start } from './start.js';
+import { runStateFolder } from '../handler/run-state.js';
+import { getRunFolderPaths, type RunSpec } from '../run-spec.js';
+import { quoteForShell } from './enclosed.js';
+import type { ResourceLimitHooks } from './resource-limits.js';
+import type { LaunchCommand } from './start.js';
 
 export const ENV_PROGRAM = '/usr/bin/env';
-export const RESET_OPTION = '--default-signal';
+export const ENV_DEFAULT_SIGNAL_OPTION = '--default-signal';
 const TICK_MS = 1000;
 /**
  * How long a run's state may be missing before the supervisor kills the run. Longer for shared disks, which can stall.
  */
-export const ORPHAN_MS = { here: 2000, remote: 600_000 };
+export const ORPHANED_RUN_TIMEOUT_MS = { here: 2000, remote: 600_000 };
 /** How long to keep reading logs after the tool exits, in case a child still holds the pipe open. */
-export const DRAIN_MS = 2000;
+export const LOG_FLUSH_TIMEOUT_MS = 2000;
 const BLOCK_BYTES = 512;
 export const FILES_OPEN_MAX = 65_536;
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
-export const SYNC = 'sync -f . && true >synced';
-export const HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
+export const SYNC_OUTPUTS_COMMAND = 'sync -f . && true >synced';
+export const SUPERVISOR_SHELL_HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
 signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 
-export interface Supervision {
-  start: Start;
-  fence: Fence;
+export interface SupervisorScriptOptions {
+  start: LaunchCommand;
+  fence: ResourceLimitHooks;
   /** Whether the run is on another machine. Its outputs are then synced to disk before it reports completion. */
   isRemote: boolean;
   /** Whether the machine's `env` can reset signal handlers. If undefined, the script detects it. */
   resetsSignals?: boolean;
 }
 
-export function supervisorScript(spec: RunSpec, supervision: Supervision): string {
+export function buildSupervisorScript(spec: RunSpec, supervision: SupervisorScriptOptions): string {
   const { start, fence, isRemote } = supervision;
   return `#!/bin/sh
 exec </dev/null
-cd ${quoted(stateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
+cd ${quoteForShell(runStateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
 exec 3>said
-${HELPERS}
-${finishText(start)}
+${SUPERVISOR_SHELL_HELPERS}
+${buildCleanupShellFunction(start)}
 keep() {
   trap '' TERM
-  (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoted(spec.folder)}/"$1")
+  (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoteForShell(spec.folder)}/"$1")
   case $? in 0) ;; 153) stop "$1" ;; *) stop room ;; esac
 } 2>/dev/null
 ${toolText(spec, supervision)} >stdout 2>stderr 3>&- &
@@ -73,10 +73,10 @@ true >ended
 wait $logs
 kill -USR2 "$watch"
 wait "$watch" 2>/dev/null
-${isRemote ? SYNC : ''}
+${isRemote ? SYNC_OUTPUTS_COMMAND : ''}
 true >done
 ${fence.last}
-${isRemote ? '' : `kill -0 "$PPID" 2>/dev/null || { ${SYNC}; }`}
+${isRemote ? '' : `kill -0 "$PPID" 2>/dev/null || { ${SYNC_OUTPUTS_COMMAND}; }`}
 exit "$code"
 `;
 }
@@ -85,8 +85,8 @@ exit "$code"
  * Builds the shell code that starts the tool in its own process group, so that its signals cannot kill the supervisor.
  * Background processes ignore SIGINT, which only `env` can reset.
  */
-function toolText(spec: RunSpec, { start, fence, resetsSignals }: Supervision): string {
-  const reset = `${ENV_PROGRAM} ${RESET_OPTION}=INT,QUIT`;
+function toolText(spec: RunSpec, { start, fence, resetsSignals }: SupervisorScriptOptions): string {
+  const reset = `${ENV_PROGRAM} ${ENV_DEFAULT_SIGNAL_OPTION}=INT,QUIT`;
   const canReset = resetsSignals === undefined ? `${reset} true 2>/dev/null` : String(resetsSignals);
   return `apart=
 for file in /usr/bin/setsid /bin/setsid; do [ ! -x $file ] || apart=$file; done
@@ -94,10 +94,10 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
 (
   ${fence.enter}
   ulimit -n ${FILES_OPEN_MAX} 2>/dev/null
-  cd ${quoted(runPaths(spec.folder).working)} || exit 125
+  cd ${quoteForShell(getRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
-  ${exportsOf(start)}
-  exec $apart ${words([...fence.before, ...start.argv])}
+  ${buildShellExports(start)}
+  exec $apart ${quoteShellArguments([...fence.before, ...start.argv])}
 )`;
 }
 
@@ -106,34 +106,34 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
  * own `sleep`, because a container may have no init process to reap orphans.
  */
 function watchText(spec: RunSpec, isRemote: boolean): string {
-  const tickMs = tickMsOf(spec);
+  const tickMs = getSupervisorTickMs(spec);
   const ticks = (ms: number) => Math.ceil(ms / tickMs);
   return `(
   trap '' TERM HUP
   ran=0 asked=0 over=0 missed=0 before=$!
   trap '[ "$!" = "$before" ] || kill -KILL $!; wait; exit' USR2
   while sleep ${tickMs / 1000} & wait $!; kill -0 $$; do
-    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHAN_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
+    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHANED_RUN_TIMEOUT_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
-      [ $((over += 1)) -lt ${ticks(DRAIN_MS)} ] || kill -USR1 $$
+      [ $((over += 1)) -lt ${ticks(LOG_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
       continue
     fi
-${limitsText(spec, 'continue')}
+${buildLimitCheckScript(spec, 'continue')}
   done
   [ -e ended ] || { stop signal; signal KILL; finish; }
   kill -USR1 $$
 ) 2>/dev/null 3>&-`;
 }
 
-export function tickMsOf({ limits }: RunSpec): number {
+export function getSupervisorTickMs({ limits }: RunSpec): number {
   return Math.max(10, Math.min(TICK_MS, limits.killGraceMs, limits.walltimeMs ?? TICK_MS));
 }
 
 /** Builds the shell code that checks the run's limits on each tick. `leave` is the keyword that ends the tick early. */
-export function limitsText(spec: RunSpec, leave: 'continue' | 'return'): string {
+export function buildLimitCheckScript(spec: RunSpec, leave: 'continue' | 'return'): string {
   const { walltimeMs, killGraceMs, outputBytesMax } = spec.limits;
-  const ticks = (ms: number) => Math.ceil(ms / tickMsOf(spec));
-  const tooLarge = `find ${quoted(runPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;
+  const ticks = (ms: number) => Math.ceil(ms / getSupervisorTickMs(spec));
+  const tooLarge = `find ${quoteForShell(getRunFolderPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;
   return `    ${walltimeMs === null ? '' : `[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
     ${outputBytesMax === undefined ? '' : `[ -z "$(${tooLarge})" ] || stop output`}
     [ -e stopped ] || ${leave}
@@ -141,16 +141,16 @@ export function limitsText(spec: RunSpec, leave: 'continue' | 'return'): string 
     [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL`;
 }
 
-export function finishText(start: Start): string {
-  return `finish() { ${start.end === undefined ? ':' : `(${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1`}; }`;
+export function buildCleanupShellFunction(start: LaunchCommand): string {
+  return `finish() { ${start.end === undefined ? ':' : `(${buildShellExports(start)}; exec ${quoteShellArguments(start.end)}) >/dev/null 2>&1`}; }`;
 }
 
 /** Builds an `export` statement. Skips invalid variable names, which the tool's shell would drop anyway. */
-export function exportsOf({ environment }: Pick<Start, 'environment'>): string {
+export function buildShellExports({ environment }: Pick<LaunchCommand, 'environment'>): string {
   const named = Object.entries(environment).filter(([name]) => NAME.test(name));
-  return `export ${named.map(([name, value]) => `${name}=${quoted(value)}`).join(' ')}`;
+  return `export ${named.map(([name, value]) => `${name}=${quoteForShell(value)}`).join(' ')}`;
 }
 
-export function words(argv: readonly string[]): string {
-  return argv.map(quoted).join(' ');
+export function quoteShellArguments(argv: readonly string[]): string {
+  return argv.map(quoteForShell).join(' ');
 }

@@ -4,20 +4,20 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Place } from '../dispatch/placement.js';
-import { outcomeEpoch, withStandIn } from '../handover/guest-jobs.js';
-import type { JobNote, JobQueue } from '../queue/queue.js';
+import type { SchedulingDecision } from '../dispatch/placement.js';
+import { getOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
+import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { type ConversionDeps, planConversion } from './conversions.js';
-import { withNewAccess } from './new-access.js';
+import { addInheritedAccess } from './new-access.js';
 
 export interface ConversionSubmitterDeps extends Pick<ConversionDeps, 'toolbox'> {
   keeper: {
-    accepting?: Set<readonly JobNote[]>;
-    placeOf(item: TrackedJob, view: AccountView): Place;
-    track(note: JobNote, record: undefined): TrackedJob;
+    accepting?: Set<readonly JobQueueRecord[]>;
+    placeOf(item: TrackedJob, view: AccountView): SchedulingDecision;
+    track(note: JobQueueRecord, record: undefined): TrackedJob;
     consider(item: TrackedJob, view: AccountView): void;
     wake(jobs: Iterable<string>): void;
   };
@@ -26,7 +26,7 @@ export interface ConversionSubmitterDeps extends Pick<ConversionDeps, 'toolbox'>
   leases: Pick<LeaseSource, 'current'>;
   clock: Clock;
   logger: Logger;
-  background: Background;
+  background: BackgroundTasks;
 }
 
 /** Maximum number of conversions submitted in one write. A job's inputs may need many more. */
@@ -48,13 +48,13 @@ export class ConversionSubmitter {
     this.converting.add(item.job);
     const { log, clock, queue, background, logger, leases, keeper } = this.deps;
     background.run('starting a conversion', async (signal) => {
-      let notes: JobNote[] = [];
+      let notes: JobQueueRecord[] = [];
       try {
         const { view } = await log.append(item.account, (before) => {
           const place = keeper.placeOf(item, before);
           const dependent = before.get('job', item.job);
           const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
-          const epoch = outcomeEpoch(leases.current(item.account)) ?? 0;
+          const epoch = getOutcomeRankingEpoch(leases.current(item.account)) ?? 0;
           const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
           // The remaining conversions are submitted when the job is re-evaluated.
           const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
@@ -70,9 +70,9 @@ export class ConversionSubmitter {
             return fetch ? { ...note, fetch } : note;
           });
           keeper.accepting?.add(notes);
-          const drafts = withNewAccess(
+          const drafts = addInheritedAccess(
             before,
-            planned.flatMap(({ drafts }) => withStandIn(leases.current(item.account), drafts)),
+            planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(item.account), drafts)),
           );
           return { drafts, also: notes.map((note) => queue.record(note)) };
         });

@@ -7,36 +7,46 @@
  * datatype is only known when it finishes.
  */
 
-import { mainFile } from '../../../protocol/account/entries.js';
-import { isUnable } from '../../../protocol/account/outcome-rank.js';
-import { type AccountView, contentOf, type DatasetRecord, type JobRecord } from '../../../protocol/account/records.js';
+import { getPrimaryFile } from '../../../protocol/account/entries.js';
+import { wasUnableToRun } from '../../../protocol/account/outcome-rank.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  getDatasetContent,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { failureOf } from '../../data/datasets/facts.js';
-import { ownLengths } from '../../data/datasets/genome-builds.js';
-import { CONVERTER_INPUT, CONVERTER_OUTPUT, datasetsAt, withConversions } from '../../toolbox/conversions.js';
-import { extensionOf, genomeBuildOf } from '../../toolbox/dataset-facts.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
+import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
+import {
+  CONVERTER_INPUT,
+  CONVERTER_OUTPUT,
+  resolveInputDatasets,
+  substituteConvertedInputs,
+} from '../../toolbox/conversions.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import type { Conversion, ExpandedJob, Tool, Toolbox, ToolContext, ToolDataset } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
-import { ownTool } from '../../toolbox/user-tool/user-tools.js';
-import type { Programs } from '../dispatch/run-place.js';
+import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
+import type { ProgramResolver } from '../dispatch/run-sandbox.js';
 import { jobErrors } from '../errors.js';
-import type { Submission } from '../job.js';
-import { fetchOf } from './deferred.js';
-import type { FetchFile } from './spool.js';
-import type { Identity, PlannedJob } from './submission.js';
-import { fetchOutput, planFetch, planSubmission } from './submission.js';
-import { type ToolContextDeps, toolContext } from './tool-context.js';
+import type { JobSubmission } from '../job.js';
+import { toDeferredDownloadItem } from './deferred.js';
+import type { SpooledUploadItem } from './spool.js';
+import type { JobAndOutputIds, PlannedJob } from './submission.js';
+import { planSubmission, planUploadJob, uploadOutputName } from './submission.js';
+import { createToolContext, type ToolContextDeps } from './tool-context.js';
 
 export interface ConversionDeps extends ToolContextDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'conversions'>;
-  programs?: Programs | undefined;
+  programs?: ProgramResolver | undefined;
 }
 
 /** A conversion with the id of its job and the dataset that it reads: the source, or an earlier step's result. */
 export type JobConversion = Conversion & { job: string; reads: ToolDataset };
 
-export type Converted = JobConversion &
+export type ConversionStatus = JobConversion &
   (
     | { is: 'made'; dataset: DatasetRecord }
     | { is: 'under way' }
@@ -49,38 +59,50 @@ const FETCH = '__DATA_FETCH__';
 
 type DependentJob = Pick<JobRecord, 'tool' | 'toolVersion' | 'history' | 'params' | 'inputs' | 'createdAt'>;
 
-export function toolOf(
+export function findJobTool(
   { toolbox }: Pick<ConversionDeps, 'toolbox'>,
   view: AccountView,
   job: DependentJob,
 ): Tool | undefined {
-  return toolbox.tool(job.tool, job.toolVersion) ?? ownTool(toolbox, view, job.tool);
+  return toolbox.tool(job.tool, job.toolVersion) ?? loadAccountUserTool(toolbox, view, job.tool);
 }
 
 /** Returns the conversions that the job's finished inputs need, each with its status. */
-export function conversionsFor(deps: ConversionDeps, view: AccountView, job: DependentJob): Converted[] {
-  const given = toolContext(view, job.history, deps);
+export function getRequiredConversions(deps: ConversionDeps, view: AccountView, job: DependentJob): ConversionStatus[] {
+  const given = createToolContext(view, job.history, deps);
   const fetched = fetchesFor(deps, view, job, given);
   // Wait for downloads first, because a deferred dataset's datatype depends on its content.
   if (fetched.some(({ is }) => is !== 'made')) return fetched;
-  const tool = deps.toolbox.conversions && toolOf(deps, view, job);
+  const tool = deps.toolbox.conversions && findJobTool(deps, view, job);
   if (tool === undefined) return fetched;
-  const { job: asked, context } = asConverted(view, { state: job.params, inputs: job.inputs }, given, fetched);
+  const { job: asked, context } = applyFinishedConversions(
+    view,
+    { state: job.params, inputs: job.inputs },
+    given,
+    fetched,
+  );
   const wanted = deps.toolbox.conversions?.(tool, asked, context) ?? [];
   return [...fetched, ...wanted.flatMap((conversion) => getProgress(deps, view, job, conversion) ?? [])];
 }
 
 /** Returns the downloads of deferred inputs, modelled as conversions that use the upload tool. */
-function fetchesFor(deps: ConversionDeps, view: AccountView, job: DependentJob, context: ToolContext): Converted[] {
+function fetchesFor(
+  deps: ConversionDeps,
+  view: AccountView,
+  job: DependentJob,
+  context: ToolContext,
+): ConversionStatus[] {
   return Object.entries(job.inputs).flatMap(([path, references]) =>
-    datasetsAt(references, context).flatMap((source) => {
+    resolveInputDatasets(references, context).flatMap((source) => {
       if (source.content?.deferred === undefined) return [];
-      return lookUp(deps, view, job, { path, source, reads: source, to: extensionOf(source), tool: FETCH }) ?? [];
+      return (
+        lookUp(deps, view, job, { path, source, reads: source, to: getEffectiveExtension(source), tool: FETCH }) ?? []
+      );
     }),
   );
 }
 
-export function isFetch({ tool }: Pick<Conversion, 'tool'>): boolean {
+export function isDeferredDownload({ tool }: Pick<Conversion, 'tool'>): boolean {
   return tool === FETCH;
 }
 
@@ -90,7 +112,7 @@ function getProgress(
   view: AccountView,
   job: DependentJob,
   conversion: Conversion,
-): Converted | undefined {
+): ConversionStatus | undefined {
   const { after, source, path, hopeless } = conversion;
   if (hopeless !== undefined) return { ...conversion, reads: source, job: '', is: 'failed', reason: hopeless };
   if (after === undefined) return lookUp(deps, view, job, { ...conversion, reads: source });
@@ -101,7 +123,7 @@ function getProgress(
     return before && last.is === 'failed' ? last : before;
   }
   const { dataset } = before;
-  const reads = { hid: source.hid, record: dataset, content: contentOf(view, dataset) };
+  const reads = { hid: source.hid, record: dataset, content: getDatasetContent(view, dataset) };
   return lookUp(deps, view, job, { ...conversion, reads }) ?? before;
 }
 
@@ -114,25 +136,25 @@ function keyOf(
   { reads, tool, to }: ConversionInput,
 ): string | undefined {
   const { origin, deferred } = reads.content ?? {};
-  if (deferred) return derivedId(view.account, 'fetched', JSON.stringify([origin, deferred]));
-  const file = mainFile(reads.content);
+  if (deferred) return deriveEntityId(view.account, 'fetched', JSON.stringify([origin, deferred]));
+  const file = getPrimaryFile(reads.content);
   if (file === undefined) return undefined;
   // Include user-set metadata, such as the column assignments of an interval file.
   const keyParts = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
   // Include the detected columns, which are missing if release 0.2.0 stored the same content.
   keyParts.push(['detected', reads.content?.metadata?.chromCol ?? null]);
   // A bigWig file holds the chromosome lengths of its genome build.
-  const build = genomeBuildOf(reads);
-  if (to === 'bigwig') keyParts.push([build, ownLengths(view)(build) ?? null]);
+  const build = getEffectiveGenomeBuild(reads);
+  if (to === 'bigwig') keyParts.push([build, createCustomBuildLookup(view)(build) ?? null]);
   const converter = toolbox.tool(tool);
   const version = converter ? `${converter.version} ${toolDigest(converter)}` : '';
-  return derivedId(
+  return deriveEntityId(
     view.account,
     'conversion',
     tool,
     version,
     to,
-    extensionOf(reads),
+    getEffectiveExtension(reads),
     file.id,
     JSON.stringify(keyParts),
   );
@@ -144,21 +166,21 @@ function lookUp(
   view: AccountView,
   dependent: DependentJob,
   conversion: ConversionInput,
-): Converted | undefined {
+): ConversionStatus | undefined {
   const key = keyOf(deps, view, conversion);
   if (key === undefined) return undefined;
   for (let number = 0; ; number += 1) {
-    const job = derivedId(key, number);
+    const job = deriveEntityId(key, number);
     const record = view.get('job', job);
     if (record === undefined) return missing(deps, { ...conversion, job });
-    const output = isFetch(conversion) ? fetchOutput(0) : CONVERTER_OUTPUT;
+    const output = isDeferredDownload(conversion) ? uploadOutputName(0) : CONVERTER_OUTPUT;
     const dataset = view.get('dataset', record.outputs[output] ?? '');
-    const content = dataset && contentOf(view, dataset);
+    const content = dataset && getDatasetContent(view, dataset);
     const isGone = dataset === undefined || dataset.deleted || dataset.purged;
     if (!record.cancelled && record.outcome === undefined && !isGone) return { ...conversion, job, is: 'under way' };
     if (record.outcome?.state !== 'ok' || content === undefined) {
       // Retry a download that was lost with its node, because the source URL is still available.
-      const isLost = isFetch(conversion) && record.outcome !== undefined && isUnable(record.outcome);
+      const isLost = isDeferredDownload(conversion) && record.outcome !== undefined && wasUnableToRun(record.outcome);
       if (isLost || record.createdAt < dependent.createdAt) continue;
       return { ...conversion, job, is: 'failed', reason: whyFailed(record) };
     }
@@ -169,10 +191,10 @@ function lookUp(
 /** Describes a failed conversion in one line, including the end of the converter's stderr. */
 function whyFailed(record: JobRecord): string {
   if (record.outcome === undefined) return 'The conversion was cancelled.';
-  return failureOf(record).split('\n').join(' ') || 'The conversion produced no output.';
+  return getJobOutcomeMessage(record).split('\n').join(' ') || 'The conversion produced no output.';
 }
 
-function missing({ toolbox, programs }: ConversionDeps, conversion: JobConversion): Converted {
+function missing({ toolbox, programs }: ConversionDeps, conversion: JobConversion): ConversionStatus {
   const tool = toolbox.tool(conversion.tool);
   try {
     if (tool) programs?.refuse(tool);
@@ -182,13 +204,14 @@ function missing({ toolbox, programs }: ConversionDeps, conversion: JobConversio
   }
 }
 
-export function cannotConvert(conversion: Conversion, reason: string) {
+export function conversionFailedError(conversion: Conversion, reason: string) {
   const { source, to } = conversion;
-  if (isFetch(conversion)) return jobErrors('not-fetched', { hid: source.hid, name: source.record.name, reason });
+  if (isDeferredDownload(conversion))
+    return jobErrors('not-fetched', { hid: source.hid, name: source.record.name, reason });
   return jobErrors('not-converted', {
     hid: source.hid,
     name: source.record.name,
-    from: extensionOf(source),
+    from: getEffectiveExtension(source),
     to,
     reason,
   });
@@ -205,17 +228,20 @@ export function planConversion(
   hid: number,
   now: number,
   node: string,
-): PlannedJob & { fetch?: FetchFile[] } {
+): PlannedJob & { fetch?: SpooledUploadItem[] } {
   const { source, reads, tool, to, job } = conversion;
   const { record } = source;
-  const identity: Identity = { job, output: (name) => derivedId(job, name) };
-  const item = isFetch(conversion) ? fetchOf(record, source.content) : undefined;
+  const identity: JobAndOutputIds = { job, output: (name) => deriveEntityId(job, name) };
+  const item = isDeferredDownload(conversion) ? toDeferredDownloadItem(record, source.content) : undefined;
   if (item) {
     const items = [{ ...item, isHidden: true }];
-    return { ...planFetch({ history: record.history, tool: FETCH, items }, identity, hid, now, node), fetch: items };
+    return {
+      ...planUploadJob({ history: record.history, tool: FETCH, items }, identity, hid, now, node),
+      fetch: items,
+    };
   }
-  const genomeBuild = genomeBuildOf(source);
-  const submission: Submission = {
+  const genomeBuild = getEffectiveGenomeBuild(source);
+  const submission: JobSubmission = {
     tool,
     toolVersion: toolbox.tool(tool)?.version ?? '',
     history: record.history,
@@ -235,7 +261,9 @@ export function planConversion(
 }
 
 /** Returns a function that maps an input dataset to the converted dataset that the job reads instead. */
-export function insteadOf(conversions: readonly Converted[]): (path: string, dataset: string) => string | undefined {
+export function createConvertedInputLookup(
+  conversions: readonly ConversionStatus[],
+): (path: string, dataset: string) => string | undefined {
   const results = new Map<string, string>();
   for (const one of conversions) {
     if (one.is === 'made') results.set(JSON.stringify([one.path, one.source.record.id]), one.dataset.id);
@@ -250,15 +278,15 @@ export function insteadOf(conversions: readonly Converted[]): (path: string, dat
 }
 
 /** Substitutes converted datasets for a job's inputs. Each has the source's name and the converted content. */
-export function asConverted(
+export function applyFinishedConversions(
   view: AccountView,
   job: ExpandedJob,
   context: ToolContext,
-  conversions: readonly Converted[],
+  conversions: readonly ConversionStatus[],
 ): { job: ExpandedJob; context: ToolContext } {
-  const fetched = conversions.filter(isFetch);
+  const fetched = conversions.filter(isDeferredDownload);
   const first = substitute(view, job, context, fetched);
-  const others = conversions.filter((one) => !isFetch(one));
+  const others = conversions.filter((one) => !isDeferredDownload(one));
   return substitute(view, first.job, first.context, others);
 }
 
@@ -266,20 +294,20 @@ function substitute(
   view: AccountView,
   job: ExpandedJob,
   context: ToolContext,
-  conversions: readonly Converted[],
+  conversions: readonly ConversionStatus[],
 ): { job: ExpandedJob; context: ToolContext } {
   const results = new Map<Conversion, DatasetRecord>();
   for (const one of conversions) {
     if (one.is !== 'made')
-      throw cannotConvert(one, one.is === 'failed' ? one.reason : 'The conversion has not finished yet.');
+      throw conversionFailedError(one, one.is === 'failed' ? one.reason : 'The conversion has not finished yet.');
     results.set(one, one.dataset);
   }
-  return withConversions(job, context, conversions, (conversion) => {
+  return substituteConvertedInputs(job, context, conversions, (conversion) => {
     const { source, to } = conversion;
     const dataset = results.get(conversion) as DatasetRecord;
     const { id, uuid, metadata } = dataset;
-    const content = contentOf(view, dataset);
-    const extension = isFetch(conversion) ? (content?.extension ?? to) : to;
+    const content = getDatasetContent(view, dataset);
+    const extension = isDeferredDownload(conversion) ? (content?.extension ?? to) : to;
     return { hid: source.hid, record: { ...source.record, id, uuid, extension, metadata }, content };
   });
 }

@@ -2,22 +2,22 @@
  * Deferred datasets, whose content is downloaded only when it is needed. A tool gets a separate hidden dataset, as with
  * a conversion, and the original stays deferred.
  */
-import type { Content } from '../../../protocol/account/entries.js';
+import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { lastingUri } from '../../data/datasets/origin-uri.js';
+import { getStorableUri } from '../../data/datasets/origin-uri.js';
 import type { FileHash } from '../job.js';
-import type { RunFetch, RunOutputResult } from '../run-spec.js';
-import type { FetchFile } from './spool.js';
+import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
+import type { SpooledUploadItem } from './spool.js';
 
 /** Returns an upload's origin: its source URI and expected checksums. */
-export function originOf({
+export function getUploadOrigin({
   remote,
   hashes,
 }: {
-  remote?: RunFetch['remote'];
+  remote?: UploadRunItem['remote'];
   hashes?: FileHash[];
 }): Pick<RunOutputResult, 'origin'> {
-  const uri = remote && remote.form === undefined ? lastingUri(remote.url) : undefined;
+  const uri = remote && remote.form === undefined ? getStorableUri(remote.url) : undefined;
   if (uri === undefined && hashes === undefined) return {};
   return { origin: { ...(uri === undefined ? {} : { uri }), ...(hashes === undefined ? {} : { hashes }) } };
 }
@@ -26,14 +26,17 @@ export function originOf({
 const GENERIC_TYPES = /^(?:data|txt|fastq(?:\.\w+)?)$/;
 
 /** Builds the result of a deferred upload. `extension` is guessed from the file name unless the user chose one. */
-export function deferredOutput(item: RunFetch, extension: string): RunOutputResult {
+export function buildDeferredOutput(item: UploadRunItem, extension: string): RunOutputResult {
   const { output, toPosixLines, spaceToTab, autoDecompress, info = '' } = item;
   return {
     name: output.name,
     state: 'ok',
     extension,
-    ...{ peek: '', blurb: '', metadata: {}, info },
-    ...originOf(item),
+    peek: '',
+    blurb: '',
+    metadata: {},
+    info,
+    ...getUploadOrigin(item),
     deferred: {
       extension: GENERIC_TYPES.test(extension) ? output.extension : extension,
       toPosixLines,
@@ -44,10 +47,10 @@ export function deferredOutput(item: RunFetch, extension: string): RunOutputResu
 }
 
 /** Returns the upload item that downloads a deferred dataset, or undefined if the dataset is not deferred. */
-export function fetchOf(
+export function toDeferredDownloadItem(
   { name, genomeBuild = '?' }: Pick<DatasetRecord, 'name' | 'genomeBuild'>,
-  content: Content | undefined,
-): FetchFile | undefined {
+  content: DatasetContent | undefined,
+): SpooledUploadItem | undefined {
   const { uri: url, hashes } = content?.origin ?? {};
   if (content?.deferred === undefined || url === undefined) return undefined;
   return {

@@ -2,40 +2,44 @@
 
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { needKey, type Reference, UNLISTED_DIGEST } from '../../../protocol/account/needs.js';
+import {
+  getRunRequirementKey,
+  OVERSIZED_TREE_DIGEST_PREFIX,
+  type ReferenceDataEntry,
+} from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { jobsOfTools } from '../../data/datasets/job-queries.js';
-import { hasItsOutputs, inputsDigest, ranAs } from '../../data/datasets/same-inputs.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { findJobsByTool } from '../../data/datasets/job-queries.js';
+import { computeInputsDigest, hasIdenticalInputs, hasUndeletedOutputs } from '../../data/datasets/same-inputs.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
-import type { Submission } from '../job.js';
+import type { JobSubmission } from '../job.js';
 
 /** The digests that a run records when its command is rendered, for the cache to compare. */
-export function runDigests(view: AccountView, tool: Tool, params: JsonObject): JobOutcome['digests'] {
-  return { tool: toolDigest(tool), inputs: inputsDigest(view, params) };
+export function computeJobCacheDigests(view: AccountView, tool: Tool, params: JsonObject): JobOutcome['digests'] {
+  return { tool: toolDigest(tool), inputs: computeInputsDigest(view, params) };
 }
 
 /**
  * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier releases,
  * and collection operations) are never reused. Without `tool`, only its id and version are compared.
  */
-export async function doneBefore(
+export async function applyJobCache(
   view: AccountView,
-  submissions: readonly Submission[],
+  submissions: readonly JobSubmission[],
   tool?: Tool,
-): Promise<Submission[]> {
+): Promise<JobSubmission[]> {
   const digest = tool && toolDigest(tool);
   const isReusable = (job: JobRecord) =>
     job.outcome?.state === 'ok' &&
     !job.outcome.found &&
     (digest === undefined || job.outcome.digests?.tool === digest) &&
-    hasItsOutputs(view, job);
-  const jobs = await jobsOfTools(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
-  const slices = new Slices('searching the job cache');
-  const reusing = async (submission: Submission): Promise<Submission> => {
+    hasUndeletedOutputs(view, job);
+  const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
+  const slices = new EventLoopYielder('searching the job cache');
+  const reusing = async (submission: JobSubmission): Promise<JobSubmission> => {
     if (submission.known || jobs.length === 0) return submission;
-    const inputs = inputsDigest(view, submission.state);
+    const inputs = computeInputsDigest(view, submission.state);
     for (const job of jobs) {
       if (slices.isDue()) await slices.pause();
       if (job.outcome?.digests?.inputs === inputs && isSame(view, job, submission)) {
@@ -44,7 +48,7 @@ export async function doneBefore(
     }
     return submission;
   };
-  const all: Submission[] = [];
+  const all: JobSubmission[] = [];
   for (const submission of submissions) all.push(await reusing(submission));
   return all;
 }
@@ -55,7 +59,7 @@ const UNDECIDED = ['auto', '_sniff_', 'data', 'expression.json'];
 function isSame(
   view: AccountView,
   job: JobRecord,
-  { tool, toolVersion, state, outputs, validates, references }: Submission,
+  { tool, toolVersion, state, outputs, validates, references }: JobSubmission,
 ): boolean {
   if (!isSameData(job.references, references)) return false;
   if (validates && !job.validates) return false;
@@ -64,17 +68,17 @@ function isSame(
     const output = job.outcome?.outputs[name];
     return output?.state === 'ok' && (output.extension === extension || UNDECIDED.includes(extension));
   });
-  return job.tool === tool && job.toolVersion === toolVersion && hasOutputs && ranAs(view, job, state);
+  return job.tool === tool && job.toolVersion === toolVersion && hasOutputs && hasIdenticalInputs(view, job, state);
 }
 
 /**
  * Whether two jobs use identical reference data. Folders too large to list never match, as changes would go unnoticed.
  */
-function isSameData(earlier: readonly Reference[] = [], now: readonly Reference[] = []): boolean {
-  const text = (all: readonly Reference[]) =>
+function isSameData(earlier: readonly ReferenceDataEntry[] = [], now: readonly ReferenceDataEntry[] = []): boolean {
+  const text = (all: readonly ReferenceDataEntry[]) =>
     all
-      .map((one) => needKey({ kind: 'reference', ...one }))
+      .map((one) => getRunRequirementKey({ kind: 'reference', ...one }))
       .sort()
       .join();
-  return text(earlier) === text(now) && !now.some(({ digest }) => digest?.startsWith(UNLISTED_DIGEST));
+  return text(earlier) === text(now) && !now.some(({ digest }) => digest?.startsWith(OVERSIZED_TREE_DIGEST_PREFIX));
 }

@@ -2,15 +2,15 @@
  * Sets the access restrictions of job outputs. They inherit the inputs' restrictions, or else the history's default.
  */
 
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { datasetsIn } from '../../data/collections/places.js';
-import { restrictionOf } from '../../data/sharing/restrictions.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 
 type Inputs = { [name: string]: readonly { kind: 'dataset' | 'collection'; id: string }[] };
 
 /** Adds access restrictions to the drafts that create datasets. Existing datasets retain their settings. */
-export function withNewAccess(view: AccountView, drafts: readonly Draft[]): Draft[] {
+export function addInheritedAccess(view: AccountView, drafts: readonly DraftEntry[]): DraftEntry[] {
   const submitted = new Map<unknown, Inputs>();
   for (const { type, payload } of drafts) {
     if (type === 'job.submitted') submitted.set(payload.id, (payload.inputs ?? {}) as unknown as Inputs);
@@ -33,8 +33,8 @@ function accessOf(view: AccountView, { kind, id }: Inputs[string][number], known
   const before = known.get(id);
   if (before) return before;
   const collection = kind === 'collection' ? view.get('collection', id) : undefined;
-  const datasets = collection ? [...datasetsIn(view, collection)] : [view.get('dataset', id)];
-  const access = [...new Set(datasets.flatMap((dataset) => (dataset ? restrictionOf(view, dataset) : [])))];
+  const datasets = collection ? [...iterateCollectionDatasets(view, collection)] : [view.get('dataset', id)];
+  const access = [...new Set(datasets.flatMap((dataset) => (dataset ? getRequiredRoles(view, dataset) : [])))];
   known.set(id, access);
   return access;
 }

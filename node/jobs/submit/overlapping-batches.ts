@@ -4,9 +4,9 @@
  * The written items always form a prefix of the list. A batch starts only after the previous one has reached the store
  * without failing, and the store fails all writes queued behind a failed one.
  */
-import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 
-export interface Batches<Item, Result> {
+export interface PipelinedBatchWriter<Item, Result> {
   /**
    * Writes one batch. Call `staged` when handing it to the store, or the next batch waits for the whole write. `staged`
    * throws if an earlier batch has failed, so that nothing more is written.
@@ -17,10 +17,10 @@ export interface Batches<Item, Result> {
 }
 
 /** Writes the items in pipelined batches. On failure, waits for pending writes and rejects with the earliest error. */
-export async function inOverlappingBatches<Item, Result>(
+export async function writeInPipelinedBatches<Item, Result>(
   items: readonly Item[],
   batchSize: number,
-  { write, written }: Batches<Item, Result>,
+  { write, written }: PipelinedBatchWriter<Item, Result>,
 ): Promise<void> {
   let failure: { first: number; error: unknown } | undefined;
   let before: Promise<void> | undefined;
@@ -39,7 +39,7 @@ export async function inOverlappingBatches<Item, Result>(
     if (first + batchSize < items.length) {
       await Promise.race([staged, done]);
       // Yield, so that a rejected batch fails before the next one starts and other requests are served.
-      await nextTurn();
+      await yieldToEventLoop();
     }
     await before;
     before = done;

@@ -3,21 +3,21 @@
  * linked on another node.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
-import { sourceErrors } from '../../remote/errors.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { operationOf } from '../collection-ops/operations.js';
-import { staysElsewhere } from '../dispatch/readiness.js';
-import type { Submission } from '../job.js';
-import { type ConversionDeps, cannotConvert, conversionsFor, toolOf } from './conversions.js';
+import { findCollectionOperation } from '../collection-ops/operations.js';
+import { findRemoteLinkedInput } from '../dispatch/readiness.js';
+import type { JobSubmission } from '../job.js';
+import { type ConversionDeps, conversionFailedError, findJobTool, getRequiredConversions } from './conversions.js';
 
 /**
  * Throws if a submission cannot run.
  * @throws A toolbox error, `jobs/not-converted` or `file-sources/linked-elsewhere`
  */
-export function refuseUnrunnable(
+export function assertSubmissionsRunnable(
   deps: ConversionDeps,
   view: AccountView,
-  submissions: readonly Submission[],
+  submissions: readonly JobSubmission[],
   { peerId, now }: { peerId: string; now: number },
 ): void {
   const jobs = submissions.map(({ tool, toolVersion, history, state: params, inputs }) => {
@@ -27,18 +27,18 @@ export function refuseUnrunnable(
   if (programs) {
     const known = new Set<Tool>();
     for (const one of jobs) {
-      const tool = toolOf(deps, view, one);
+      const tool = findJobTool(deps, view, one);
       if (tool !== undefined) known.add(tool);
     }
     for (const tool of known) programs.refuse(tool);
   }
   for (const one of jobs) {
     // Collection operations only rearrange datasets, so the content may be on any node.
-    if (operationOf(one.tool)) continue;
-    const conversions = conversionsFor(deps, view, one);
-    const remote = staysElsewhere(view, one, conversions, peerId);
-    if (remote) throw sourceErrors('linked-elsewhere', { name: remote.dataset.name, node: remote.linked.nodeName });
+    if (findCollectionOperation(one.tool)) continue;
+    const conversions = getRequiredConversions(deps, view, one);
+    const remote = findRemoteLinkedInput(view, one, conversions, peerId);
+    if (remote) throw fileSourceErrors('linked-elsewhere', { name: remote.dataset.name, node: remote.linked.nodeName });
     const failed = programs && conversions.find(({ is }) => is === 'failed');
-    if (failed?.is === 'failed') throw cannotConvert(failed, failed.reason);
+    if (failed?.is === 'failed') throw conversionFailedError(failed, failed.reason);
   }
 }

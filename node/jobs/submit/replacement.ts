@@ -3,23 +3,23 @@
  * collections stay intact and dependent jobs resume without any reference being rewritten.
  */
 
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { hidOf } from '../../../protocol/account/records.js';
-import { collectionsIn } from '../../data/collections/places.js';
+import { getHistoryItemNumber } from '../../../protocol/account/records.js';
+import { iterateNestedCollections } from '../../data/collections/traversal.js';
 import { jobErrors } from '../errors.js';
-import type { Submission } from '../job.js';
-import { type Identity, type PlannedJob, planSubmission } from './submission.js';
+import type { JobSubmission } from '../job.js';
+import { type JobAndOutputIds, type PlannedJob, planSubmission } from './submission.js';
 
 /**
  * Plans a job that takes over a failed job's outputs.
  * @throws `jobs/not-replaceable`
  */
-export function planReplacement(
+export function planJobReplacement(
   before: AccountView,
   replaced: string,
-  submission: Submission,
-  identity: Identity,
+  submission: JobSubmission,
+  identity: JobAndOutputIds,
   hid: number,
   now: number,
 ): PlannedJob {
@@ -40,7 +40,7 @@ export function planReplacement(
   );
   let next = hid;
   const numbers = new Map<unknown, number>();
-  const drafts = planned.drafts.map((draft): Draft => {
+  const drafts = planned.drafts.map((draft): DraftEntry => {
     const { type, payload } = draft;
     if (type !== 'dataset.created' && type !== 'collection.created') return draft;
     const record = before.get(type === 'dataset.created' ? 'dataset' : 'collection', String(payload.id));
@@ -52,7 +52,13 @@ export function planReplacement(
       return { type, payload: { ...payload, hid: number } };
     }
     const { name, history, createdAt, deleted, tags = [] } = record;
-    const kept: JsonObject = { name, history, createdAt, hid: hidOf(record), ...(deleted ? { deleted: false } : {}) };
+    const kept: JsonObject = {
+      name,
+      history,
+      createdAt,
+      hid: getHistoryItemNumber(record),
+      ...(deleted ? { deleted: false } : {}),
+    };
     if (Array.isArray(payload.tags)) kept.tags = [...new Set([...tags, ...payload.tags])];
     return { type, payload: { ...payload, ...kept } };
   });
@@ -69,7 +75,7 @@ function hasFixedOutputs(view: AccountView, job: JobRecord): boolean {
   });
 }
 
-function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: Submission): string | undefined {
+function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: JobSubmission): string | undefined {
   if (failed === undefined) return 'there is no such job.';
   if (failed.tool !== tool) return `it ran the tool ${failed.tool}, not ${tool}.`;
   if (failed.outcome === undefined && !failed.cancelled) return 'it has not finished.';
@@ -78,7 +84,7 @@ function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: Subm
 }
 
 /** Reuses the failed job's output ids, except for outputs that were purged or already taken over by another job. */
-function reuseOutputIds(before: AccountView, failed: JobRecord, identity: Identity): Identity {
+function reuseOutputIds(before: AccountView, failed: JobRecord, identity: JobAndOutputIds): JobAndOutputIds {
   const ids = new Map<string, string>();
   for (const [name, id] of Object.entries(failed.outputs)) {
     const record = before.get('dataset', id);
@@ -94,7 +100,7 @@ function reuseOutputIds(before: AccountView, failed: JobRecord, identity: Identi
  * Returns Galaxy's remap flag for a job: `true` if other jobs wait for its outputs, `job_produced_collection_elements`
  * if its outputs are in a collection, and `false` if replacing it has no advantage over a new run.
  */
-export function replacementOffered(view: AccountView, job: JobRecord): boolean | 'job_produced_collection_elements' {
+export function getJobRemapOption(view: AccountView, job: JobRecord): boolean | 'job_produced_collection_elements' {
   if (job.outcome?.state !== 'error') return false;
   if (hasFixedOutputs(view, job)) return false;
   const outputs = new Set(Object.values(job.outputs).filter((id) => view.get('dataset', id)?.job === job.id));
@@ -104,7 +110,7 @@ export function replacementOffered(view: AccountView, job: JobRecord): boolean |
   if (Object.keys(job.outputCollections ?? {}).length > 0) return 'job_produced_collection_elements';
   const around = view.changes?.itemsBehind(job.id).flatMap(({ id }) => view.get('collection', id) ?? []);
   for (const record of around ?? view.list('collection')) {
-    for (const { elements } of record.implicit ? collectionsIn(view, record) : []) {
+    for (const { elements } of record.implicit ? iterateNestedCollections(view, record) : []) {
       if (elements.some(({ id }) => outputs.has(id))) return 'job_produced_collection_elements';
     }
   }

@@ -6,11 +6,11 @@ import type { Mail } from '../../accounts/mail/mail.js';
 import type { Collections } from '../../data/collections/collections.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import type { JobService, SubmittedJob } from '../job.js';
-import type { JobNotices } from '../notices.js';
-import { doneBefore } from './job-cache.js';
-import { type ReferencesDeps, withReferences } from './references.js';
-import { toolContext } from './tool-context.js';
-import { planInTurns } from './tool-run.js';
+import type { JobEmailNotifier } from '../notices.js';
+import { applyJobCache } from './job-cache.js';
+import { pinReferenceData, type ReferencesDeps } from './references.js';
+import { createToolContext } from './tool-context.js';
+import { planToolRunAsync } from './tool-run.js';
 
 export interface ToolRunResult {
   jobs: readonly SubmittedJob[];
@@ -22,7 +22,7 @@ export interface ToolRunDeps extends ReferencesDeps {
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
   collections: Pick<Collections, 'create' | 'update'>;
-  notices: Pick<JobNotices, 'ask'>;
+  notices: Pick<JobEmailNotifier, 'ask'>;
   mail: Pick<Mail, 'isOn'>;
 }
 
@@ -45,7 +45,7 @@ export async function submitToolRun(
   request: ToolRunRequest,
 ): Promise<ToolRunResult | { errors: Record<string, string> }> {
   const { history, tool, inputs } = request;
-  const plan = await planInTurns(deps.toolbox, tool, inputs, toolContext(caller.view, history, deps));
+  const plan = await planToolRunAsync(deps.toolbox, tool, inputs, createToolContext(caller.view, history, deps));
   if ('errors' in plan) return plan;
   if (plan.submissions.length === 0) {
     const made: Record<string, string> = {};
@@ -60,7 +60,7 @@ export async function submitToolRun(
   const replaces = request.replacedJob();
   const isReused = request.usesJobCache && replaces === undefined && tool.dataManager === undefined;
   const submissions = isReused
-    ? await doneBefore(caller.view, await withReferences(deps, caller.view, plan.submissions), tool)
+    ? await applyJobCache(caller.view, await pinReferenceData(deps, caller.view, plan.submissions), tool)
     : plan.submissions;
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,

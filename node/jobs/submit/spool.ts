@@ -1,19 +1,19 @@
 /** Stores pasted text in files until its upload runs, so that a large text is not held in memory twice. */
 import { open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
+import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
 import { jobErrors } from '../errors.js';
-import type { ExtraFile, FetchItem, UploadSource } from '../job.js';
+import type { ExtraFile, UploadJobItem, UploadSource } from '../job.js';
 
 type FileSource = Exclude<UploadSource, { kind: 'text' }>;
 
-export type FetchFile = Omit<FetchItem, 'source' | 'extra'> & {
+export type SpooledUploadItem = Omit<UploadJobItem, 'source' | 'extra'> & {
   source: FileSource;
   extra?: ExtraFile<FileSource>[];
 };
 
 /** Returns the paths of all local source files of an upload. */
-export function uploadedPaths(fetch: readonly FetchFile[] = []): string[] {
+export function uploadedPaths(fetch: readonly SpooledUploadItem[] = []): string[] {
   return fetch
     .flatMap(({ source, extra = [] }) => [source, ...extra.map((one) => one.source)])
     .flatMap((source) => (source.kind === 'file' ? [source.path] : []));
@@ -26,7 +26,7 @@ const OWN = /\/(jobs\/spool|uploads\/claimed)\/([^/]+)$/;
  * Rebases the paths of recovered uploads onto the current data folder. The folder may have been moved, or be a copy
  * whose original files still belong to another node.
  */
-export function filesHere(files: readonly FetchFile[], dataFolder: string): FetchFile[] {
+export function rebaseUploadPaths(files: readonly SpooledUploadItem[], dataFolder: string): SpooledUploadItem[] {
   const rebase = (source: FileSource): FileSource => {
     if (source.kind === 'url') return source;
     const [, place, name] = OWN.exec(source.path) ?? [];
@@ -42,12 +42,12 @@ export function filesHere(files: readonly FetchFile[], dataFolder: string): Fetc
 /** Number of pasted texts that are written concurrently. */
 const CONCURRENCY = 16;
 
-export class Spool {
+export class PastedTextSpool {
   constructor(private readonly folder: string) {}
 
   /** Creates the spool folder and removes unreferenced files, left by requests that were never accepted. */
   async open(referenced: ReadonlySet<string>): Promise<void> {
-    await makeFolders(this.folder, 0o700);
+    await createFoldersDurably(this.folder, 0o700);
     for (const name of await readdir(this.folder)) {
       const path = join(this.folder, name);
       if (!referenced.has(path)) await rm(path, { force: true });
@@ -58,7 +58,10 @@ export class Spool {
    * Writes the items' pasted texts to files, which are listed in `written`. Leaves no file behind on failure.
    * @throws `jobs/no-space`, `jobs/spool-failed`
    */
-  async filesFor(job: string, items: readonly FetchItem[]): Promise<{ files: FetchFile[]; written: string[] }> {
+  async filesFor(
+    job: string,
+    items: readonly UploadJobItem[],
+  ): Promise<{ files: SpooledUploadItem[]; written: string[] }> {
     const texts = new Map<string, string | Uint8Array>();
     const fileOf = (source: UploadSource, name: string): FileSource => {
       if (source.kind === 'url') return source;
@@ -67,7 +70,7 @@ export class Spool {
       texts.set(path, source.text);
       return { kind: 'file', path };
     };
-    const files = items.map(({ extra = [], ...item }, index): FetchFile => {
+    const files = items.map(({ extra = [], ...item }, index): SpooledUploadItem => {
       const more = extra.map((one, place) => ({ ...one, source: fileOf(one.source, `${index}-${place}`) }));
       return { ...item, source: fileOf(item.source, `${index}`), ...(more.length > 0 ? { extra: more } : {}) };
     });

@@ -2,32 +2,38 @@
  * Converts a submission to account log entries: the job, and a dataset for each output. The caller supplies the ids.
  */
 
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import {
-  creationDrafts,
-  emptyList,
-  innerCollectionId,
-  levelDrafts,
-  levelFrom,
-  type Member,
+  buildElementTree,
+  buildElementTreeDrafts,
+  buildNewCollectionDrafts,
+  createEmptyListElement,
+  deriveNestedCollectionId,
+  type ElementWithPath,
 } from '../../data/collections/collection-drafts.js';
-import { isUpload } from '../../data/datasets/job-state.js';
-import { jsonBytes, OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
-import { uuidOf } from '../../formats/uuid.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
+import { getJsonByteLength, OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
-import type { FetchSubmission, ImplicitCollection, Submission, SubmittedCollection, SubmittedJob } from '../job.js';
-import { FOUND_MAX, foundName } from '../outputs/found.js';
-import { leastOutcomeBytes } from '../outputs/outcome.js';
+import type {
+  ImplicitCollection,
+  JobSubmission,
+  SubmittedCollection,
+  SubmittedJob,
+  UploadJobSubmission,
+} from '../job.js';
+import { DISCOVERED_DATASETS_MAX, discoveredDatasetIdSeed } from '../outputs/found.js';
+import { minimumOutcomeBytes } from '../outputs/outcome.js';
 import { nameTags } from './name-tags.js';
 
 /** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
-export const BATCH_JOBS = 200;
+export const JOBS_PER_SUBMIT_BATCH = 200;
 /** Number of jobs per batch for a workflow step. Smaller, as a step can resume and each batch delays other requests. */
-export const STEP_BATCH_JOBS = 50;
+export const WORKFLOW_JOBS_PER_BATCH = 50;
 /** Maximum number of files in one upload request. */
-export const FETCH_ITEMS_MAX = FOUND_MAX;
+export const UPLOAD_ITEMS_MAX = DISCOVERED_DATASETS_MAX;
 /**
  * Maximum number of uploaded files described in the outcome entry itself. The rest are recorded as discovered outputs.
  */
@@ -37,7 +43,7 @@ const OUTPUTS_WITH_ORIGIN_MAX = 25;
 /** Maximum size of a job's parameters, leaving space in the log entry for ids and names. */
 const PARAMS_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
 
-export interface Identity {
+export interface JobAndOutputIds {
   job: string;
   /** Derives the id of one of the job's outputs from its name. */
   output(name: string): string;
@@ -45,36 +51,36 @@ export interface Identity {
 
 export interface PlannedJob {
   submitted: SubmittedJob;
-  drafts: Draft[];
+  drafts: DraftEntry[];
   /** Number of history item numbers (hids) that the job uses. */
   hids: number;
 }
 
 /** For a mapped-over job: output name → the implicit collection that contains the output. */
-export type Around = ReadonlyMap<string, { id: string; hid: number }>;
+export type ImplicitParentsByOutput = ReadonlyMap<string, { id: string; hid: number }>;
 
 /**
  * Checks that each job and its future outcome fit in a log entry.
  * @throws `jobs/too-large`, `jobs/too-many-outputs`
  */
-export function checkSizes(submissions: readonly Submission[], first = 0): void {
+export function checkSubmissionSizes(submissions: readonly JobSubmission[], first = 0): void {
   for (const [at, { state, inputs, outputs, collections, outputChanges, references }] of submissions.entries()) {
     const index = first + at;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
-    const bytes = jsonBytes({ state, inputs, names, outputChanges, references });
+    const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
-    if (leastOutcomeBytes(outputs) > OUTCOME_BYTES_MAX) {
+    if (minimumOutcomeBytes(outputs) > OUTCOME_BYTES_MAX) {
       throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length });
     }
   }
 }
 
 export function planSubmission(
-  submission: Submission,
-  identity: Identity,
+  submission: JobSubmission,
+  identity: JobAndOutputIds,
   hid: number,
   now: number,
-  around: Around = new Map(),
+  around: ImplicitParentsByOutput = new Map(),
 ): PlannedJob {
   const datasets = submission.outputs.map((output) => ({
     output: output.name,
@@ -133,12 +139,12 @@ type ItemPosition = { id: string; history: string; hid: number; createdAt: numbe
 function collectionDrafts(
   collection: SubmittedCollection & { isImplicit?: boolean },
   place: ItemPosition,
-  members: readonly Member[],
+  members: readonly ElementWithPath[],
   parent: string | undefined,
-): Draft[] {
+): DraftEntry[] {
   const { id, ...base } = place;
   const { collectionType } = collection;
-  const created = creationDrafts({
+  const created = buildNewCollectionDrafts({
     ...base,
     id,
     name: collection.label,
@@ -151,30 +157,32 @@ function collectionDrafts(
     ...tagged(collection.tags),
     ...(collection.sheet ? { sheet: collection.sheet } : {}),
   });
-  const inside = collection.discovered ? [] : levelDrafts(id, levelFrom(members), { ...base, collectionType });
+  const inside = collection.discovered
+    ? []
+    : buildElementTreeDrafts(id, buildElementTree(members), { ...base, collectionType });
   return [...created, ...inside];
 }
 
-export interface ImplicitPlan {
-  drafts: Draft[];
+export interface ImplicitCollectionPlan {
+  drafts: DraftEntry[];
   hids: number;
   /** The parent collections of each job's outputs, in submission order. */
-  around: Around[];
+  around: ImplicitParentsByOutput[];
   /** Output name → collection. */
   ids: Record<string, string>;
 }
 
 /** Plans the implicit collections of a mapped-over run. `jobs` has the job ids in submission order. */
-export function planImplicit(
+export function planImplicitCollections(
   implicit: readonly ImplicitCollection[],
-  submissions: readonly Submission[],
-  jobs: readonly Identity[],
+  submissions: readonly JobSubmission[],
+  jobs: readonly JobAndOutputIds[],
   hid: number,
   now: number,
-): ImplicitPlan {
+): ImplicitCollectionPlan {
   const around = submissions.map(() => new Map<string, { id: string; hid: number }>());
   const ids: Record<string, string> = {};
-  const drafts: Draft[] = [];
+  const drafts: DraftEntry[] = [];
   const [first] = jobs;
   const history = submissions[0]?.history ?? '';
   const tags = nameTags(submissions.map((submission) => submission.tags));
@@ -182,10 +190,10 @@ export function planImplicit(
     const id = first?.output(`implicit/${output}`) ?? '';
     ids[output] = id;
     const place = { id, history, hid: hid + index, createdAt: now };
-    const ofJobs = identifiers.map((names, number): Member[] => {
+    const ofJobs = identifiers.map((names, number): ElementWithPath[] => {
       const job = jobs[number];
       if (names === undefined || job === undefined) return [];
-      const parent = names.slice(0, -1).reduce(innerCollectionId, id);
+      const parent = names.slice(0, -1).reduce(deriveNestedCollectionId, id);
       around[number]?.set(output, { id: parent, hid: place.hid });
       const isCollection = submissions[number]?.collections?.some(({ name }) => name === output) ?? false;
       const member = isCollection ? job.output(`collection/${output}`) : job.output(output);
@@ -193,7 +201,7 @@ export function planImplicit(
     });
     const empty = implicit[index]?.emptyLists ?? [];
     const members = [...ofJobs, []].flatMap((made, number) => [
-      ...empty.filter(({ before }) => before === number).map(emptyList),
+      ...empty.filter(({ before }) => before === number).map(createEmptyListElement),
       ...made,
     ]);
     const collection = { name: output, label, collectionType, hidden, sheet, discovered: false, isImplicit: true };
@@ -203,7 +211,7 @@ export function planImplicit(
 }
 
 /** Drops the drafts for items that a partly written submission has already created, so that they retain their hids. */
-export function notMadeYet(view: AccountView, drafts: readonly Draft[]): Draft[] {
+export function dropExistingItemDrafts(view: AccountView, drafts: readonly DraftEntry[]): DraftEntry[] {
   return drafts.filter(({ type, payload }) => {
     const kind = type === 'dataset.created' ? 'dataset' : type === 'collection.created' ? 'collection' : undefined;
     return kind === undefined || view.get(kind, String(payload.id)) === undefined;
@@ -211,20 +219,20 @@ export function notMadeYet(view: AccountView, drafts: readonly Draft[]): Draft[]
 }
 
 /** Rebuilds the plan of implicit collections that were already written with the first job. It has no new entries. */
-export function openedBefore(
+export function resumeImplicitCollections(
   view: AccountView,
   implicit: readonly ImplicitCollection[],
-  submissions: readonly Submission[],
-  jobs: readonly Identity[],
-): ImplicitPlan {
+  submissions: readonly JobSubmission[],
+  jobs: readonly JobAndOutputIds[],
+): ImplicitCollectionPlan {
   const first = view.get('collection', jobs[0]?.output(`implicit/${implicit[0]?.output}`) ?? '');
-  return { ...planImplicit(implicit, submissions, jobs, first?.hid ?? 1, 0), drafts: [], hids: 0 };
+  return { ...planImplicitCollections(implicit, submissions, jobs, first?.hid ?? 1, 0), drafts: [], hids: 0 };
 }
 
 /** Plans the log entries of an upload job. `node` has the uploaded files, and is the only node that can run the job. */
-export function planFetch(
-  fetch: FetchSubmission,
-  identity: Identity,
+export function planUploadJob(
+  fetch: UploadJobSubmission,
+  identity: JobAndOutputIds,
   hid: number,
   now: number,
   node: string,
@@ -236,7 +244,7 @@ export function planFetch(
       ...(item.history === undefined ? {} : { history: item.history }),
       ...(item.isHidden ? { visible: false } : {}),
     };
-    return [{ output: fetchOutput(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
+    return [{ output: uploadOutputName(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
   });
   const hasOrigin = fetch.items.some(({ link, source, hashes }) => link || hashes || source.kind === 'url');
   const declaredMax = hasOrigin ? OUTPUTS_WITH_ORIGIN_MAX : FETCH_OUTPUTS_MAX;
@@ -251,8 +259,15 @@ export function planFetch(
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);
   const planned = plan(history, job, datasets.slice(0, declaredMax), identity, hid, now);
   for (const { output, ...fields } of datasets.slice(declaredMax)) {
-    const id = identity.output(foundName(output));
-    const place = { id, history, hid: hid + planned.hids, uuid: uuidOf(id), createdAt: now, job: identity.job };
+    const id = identity.output(discoveredDatasetIdSeed(output));
+    const place = {
+      id,
+      history,
+      hid: hid + planned.hids,
+      uuid: deriveDatasetUuid(id),
+      createdAt: now,
+      job: identity.job,
+    };
     planned.drafts.push({ type: 'dataset.created', payload: { ...place, ...fields } });
     planned.submitted.outputs[output] = id;
     planned.hids += 1;
@@ -272,13 +287,13 @@ export function planFetch(
   return planned;
 }
 
-export function fetchOutput(index: number): string {
+export function uploadOutputName(index: number): string {
   return `output${index}`;
 }
 
 /** Returns the PeerId of the node that has an upload's files, or undefined if the job is not an upload. */
-export function uploadNode(job: { tool: string; params: JsonObject }): string | undefined {
-  if (!isUpload(job)) return undefined;
+export function getUploadSourceNode(job: { tool: string; params: JsonObject }): string | undefined {
+  if (!isUploadJob(job)) return undefined;
   const node = job.params.upload_node;
   return typeof node === 'string' ? node : undefined;
 }
@@ -287,16 +302,16 @@ function plan(
   history: string,
   job: JsonObject,
   datasets: (JsonObject & { output: string })[],
-  identity: Identity,
+  identity: JobAndOutputIds,
   hid: number,
   now: number,
 ): PlannedJob {
   const outputs: Record<string, string> = {};
-  const drafts: Draft[] = [];
+  const drafts: DraftEntry[] = [];
   for (const [index, fields] of datasets.entries()) {
     const id = identity.output(fields.output);
     outputs[fields.output] = id;
-    const payload = { id, history, hid: hid + index, uuid: uuidOf(id), createdAt: now, job: identity.job };
+    const payload = { id, history, hid: hid + index, uuid: deriveDatasetUuid(id), createdAt: now, job: identity.job };
     drafts.push({ type: 'dataset.created', payload: Object.assign(payload, fields) });
   }
   const payload = Object.assign({ id: identity.job, history, outputs, createdAt: now }, job);
@@ -304,15 +319,21 @@ function plan(
   return { submitted: { job: identity.job, outputs: { ...outputs } }, drafts, hids: datasets.length };
 }
 
-function describeItem({ name, extension, genomeBuild, link, source }: FetchSubmission['items'][number]): JsonObject {
+function describeItem({
+  name,
+  extension,
+  genomeBuild,
+  link,
+  source,
+}: UploadJobSubmission['items'][number]): JsonObject {
   const described = { name: name.slice(0, 255), ext: extension, dbkey: genomeBuild };
   return link && source.kind === 'url' ? { ...described, linked: source.url.slice(0, 4096) } : described;
 }
 
 /** Returns the URI of the file that an upload's output links to. Available before the upload finishes. */
-export function linkedBy(job: { tool: string; params: JsonObject }, output: string): string | undefined {
+export function getUploadLinkUri(job: { tool: string; params: JsonObject }, output: string): string | undefined {
   const { files } = job.params;
-  if (!isUpload(job) || !Array.isArray(files)) return undefined;
-  const item = files.find((_, index) => fetchOutput(index) === output) as JsonObject | undefined;
+  if (!isUploadJob(job) || !Array.isArray(files)) return undefined;
+  const item = files.find((_, index) => uploadOutputName(index) === output) as JsonObject | undefined;
   return typeof item?.linked === 'string' ? item.linked : undefined;
 }

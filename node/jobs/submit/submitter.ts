@@ -6,50 +6,57 @@
  */
 
 import { rm } from 'node:fs/promises';
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import { type Clock, nextTurn } from '../../../protocol/runtime/clock.js';
+import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
-import type { Keeper } from '../dispatch/tracker.js';
+import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
-import { outcomeEpoch, withStandIn } from '../handover/guest-jobs.js';
-import type { FetchSubmission, ImplicitCollection, KnownEnd, Submission, SubmitOptions, SubmittedJob } from '../job.js';
-import type { JobNote, JobQueue } from '../queue/queue.js';
+import { getOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
+import type {
+  ImplicitCollection,
+  JobSubmission,
+  PrecomputedOutcome,
+  SubmitOptions,
+  SubmittedJob,
+  UploadJobSubmission,
+} from '../job.js';
+import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import type { ConversionDeps } from './conversions.js';
-import { withNewAccess } from './new-access.js';
-import { inOverlappingBatches } from './overlapping-batches.js';
-import { type ReferencesDeps, withReferences, withToolCode } from './references.js';
-import { refuseUnrunnable } from './refusals.js';
-import { planReplacement } from './replacement.js';
-import type { FetchFile, Spool } from './spool.js';
+import { addInheritedAccess } from './new-access.js';
+import { writeInPipelinedBatches } from './overlapping-batches.js';
+import { pinReferenceData, pinToolCode, type ReferencesDeps } from './references.js';
+import { assertSubmissionsRunnable } from './refusals.js';
+import { planJobReplacement } from './replacement.js';
+import type { PastedTextSpool, SpooledUploadItem } from './spool.js';
 import {
-  BATCH_JOBS,
-  checkSizes,
-  FETCH_ITEMS_MAX,
-  type Identity,
-  notMadeYet,
-  openedBefore,
+  checkSubmissionSizes,
+  dropExistingItemDrafts,
+  JOBS_PER_SUBMIT_BATCH,
+  type JobAndOutputIds,
   type PlannedJob,
-  planFetch,
-  planImplicit,
+  planImplicitCollections,
   planSubmission,
-  STEP_BATCH_JOBS,
+  planUploadJob,
+  resumeImplicitCollections,
+  UPLOAD_ITEMS_MAX,
+  WORKFLOW_JOBS_PER_BATCH,
 } from './submission.js';
 
-export interface SubmitterDeps extends ConversionDeps, Pick<ReferencesDeps, 'capabilities'> {
+export interface JobSubmitterDeps extends ConversionDeps, Pick<ReferencesDeps, 'capabilities'> {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
-  keeper: Pick<Keeper, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'> &
-    Partial<Pick<Keeper, 'accepting'>>;
+  keeper: Pick<JobTracker, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'> &
+    Partial<Pick<JobTracker, 'accepting'>>;
   dataManagers?: Pick<DataManagers, 'admit'> | undefined;
   /** Stores pasted text until its upload runs. */
-  spool: Spool;
+  spool: PastedTextSpool;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom?: (account: string) => Promise<void>;
   clock: Pick<Clock, 'now'>;
@@ -59,16 +66,16 @@ export interface SubmitterDeps extends ConversionDeps, Pick<ReferencesDeps, 'cap
   derivedId: (parent: string, name: string) => string;
 }
 
-const isJob = ({ type }: Draft) => type === 'job.submitted';
+const isJob = ({ type }: DraftEntry) => type === 'job.submitted';
 
-type PlanWith = (identity: Identity, hid: number, now: number, before: AccountView) => PlannedJob;
+type PlanWith = (identity: JobAndOutputIds, hid: number, now: number, before: AccountView) => PlannedJob;
 
 interface PendingJob {
   plan: PlanWith;
-  known?: KnownEnd | undefined;
+  known?: PrecomputedOutcome | undefined;
   history: string;
   job?: string;
-  fetch?: FetchFile[];
+  fetch?: SpooledUploadItem[];
   /** Whether to write the job's entry last, so that a partial log replica never has the job without its outputs. */
   isWhole?: boolean;
 }
@@ -78,15 +85,15 @@ async function checkInBatches<T>(
   all: readonly T[],
   check: (some: T[], first: number) => void | Promise<void>,
 ): Promise<void> {
-  for (let first = 0; first < all.length; first += BATCH_JOBS) {
-    if (first > 0) await nextTurn();
-    await check(all.slice(first, first + BATCH_JOBS), first);
+  for (let first = 0; first < all.length; first += JOBS_PER_SUBMIT_BATCH) {
+    if (first > 0) await yieldToEventLoop();
+    await check(all.slice(first, first + JOBS_PER_SUBMIT_BATCH), first);
   }
 }
 
-export class Submitter {
+export class JobSubmitter {
   constructor(
-    private readonly deps: SubmitterDeps,
+    private readonly deps: JobSubmitterDeps,
     /** PeerId of this node. */
     private readonly peerId: string,
   ) {}
@@ -98,17 +105,17 @@ export class Submitter {
    */
   async submit(
     account: string,
-    requested: Submission[],
+    requested: JobSubmission[],
     implicit: ImplicitCollection[] = [],
     { replaces, jobs, drafts = [], request, waitsForPrograms }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const admitted = requested.map((one) => this.authorize(account, one));
-    const submissions = await withReferences(
+    const submissions = await pinReferenceData(
       this.deps,
       await this.deps.log.view(account),
-      withToolCode(this.deps, admitted),
+      pinToolCode(this.deps, admitted),
     );
-    await checkInBatches(submissions, (some, first) => checkSizes(some, first));
+    await checkInBatches(submissions, (some, first) => checkSubmissionSizes(some, first));
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', {
         job: replaces,
@@ -120,7 +127,7 @@ export class Submitter {
     const running = submissions.filter(({ known }) => known === undefined);
     const checked = waitsForPrograms ? { ...this.deps, programs: undefined } : this.deps;
     await checkInBatches(running, async (some) => {
-      refuseUnrunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
+      assertSubmissionsRunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
       for (const { tool, state: params, inputs, skipped } of some) {
         if (!skipped) await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
       }
@@ -128,12 +135,12 @@ export class Submitter {
     // Assign all job ids first, because the implicit collections in the first batch refer to every job's outputs.
     const identities = submissions.map((_, index) => this.identityOf(jobs?.[index] ?? this.deps.ids.next()));
     const wanted = submissions.flatMap((submission, index) => {
-      const identity = identities[index] as Identity;
+      const identity = identities[index] as JobAndOutputIds;
       return view.get('job', identity.job) === undefined ? [{ submission, identity, index }] : [];
     });
-    let around = wanted[0]?.index ? openedBefore(view, implicit, submissions, identities) : undefined;
+    let around = wanted[0]?.index ? resumeImplicitCollections(view, implicit, submissions, identities) : undefined;
     const opening = (hid: number, now: number) => {
-      around ??= planImplicit(implicit, submissions, identities, hid, now);
+      around ??= planImplicitCollections(implicit, submissions, identities, hid, now);
       return around;
     };
     const toRun = (some: typeof wanted) => some.filter(({ submission }) => submission.known === undefined).length;
@@ -145,7 +152,7 @@ export class Submitter {
       known: submission.known,
       isWhole: jobs !== undefined,
       plan: (identity, hid, now, before) => {
-        if (replaces !== undefined) return planReplacement(before, replaces, submission, identity, hid, now);
+        if (replaces !== undefined) return planJobReplacement(before, replaces, submission, identity, hid, now);
         const isFirst = index === 0;
         const outer = isFirst ? opening(hid, now) : around;
         const skipped = isFirst ? (outer?.hids ?? 0) : 0;
@@ -160,7 +167,7 @@ export class Submitter {
       },
     });
     try {
-      await inOverlappingBatches(wanted, jobs === undefined ? BATCH_JOBS : STEP_BATCH_JOBS, {
+      await writeInPipelinedBatches(wanted, jobs === undefined ? JOBS_PER_SUBMIT_BATCH : WORKFLOW_JOBS_PER_BATCH, {
         // Do not pipeline a workflow step's batches. No client is waiting, so other users get the time during each
         // fsync.
         write: (some, staged) => this.accept(account, some.map(toBatch), request, jobs ? undefined : staged),
@@ -183,10 +190,10 @@ export class Submitter {
    * Submits an upload. If it is accepted, the job owns and later removes the files; otherwise the caller still owns
    * them.
    */
-  async submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob> {
+  async submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob> {
     const count = fetch.items.length;
     if (count === 0 && !fetch.collections?.length) throw jobErrors('nothing-to-upload');
-    if (count > FETCH_ITEMS_MAX) throw jobErrors('too-many-files', { count, max: FETCH_ITEMS_MAX });
+    if (count > UPLOAD_ITEMS_MAX) throw jobErrors('too-many-files', { count, max: UPLOAD_ITEMS_MAX });
     await this.deps.requireRoom?.(account);
     const release = this.deps.queue.reserve(1);
     const job = this.deps.ids.next();
@@ -194,7 +201,7 @@ export class Submitter {
     try {
       const { files, written } = await this.deps.spool.filesFor(job, fetch.items);
       spooled = written;
-      const plan: PlanWith = (identity, hid, now) => planFetch(fetch, identity, hid, now, this.peerId);
+      const plan: PlanWith = (identity, hid, now) => planUploadJob(fetch, identity, hid, now, this.peerId);
       const [submitted] = await this.accept(
         account,
         [{ plan, history: fetch.history, job, fetch: files }],
@@ -212,7 +219,7 @@ export class Submitter {
   /**
    * Checks admin rights for data manager jobs. All submissions pass through this check, including those of workflows.
    */
-  private authorize(account: string, submission: Submission): Submission {
+  private authorize(account: string, submission: JobSubmission): JobSubmission {
     const { toolbox, dataManagers } = this.deps;
     const tool = dataManagers && toolbox.tool(submission.tool, submission.toolVersion);
     if (!dataManagers || !tool?.dataManager) return submission;
@@ -226,10 +233,10 @@ export class Submitter {
     request: string | undefined,
     staged?: () => void,
   ): Promise<SubmittedJob[]> {
-    const notes: JobNote[] = [];
+    const notes: JobQueueRecord[] = [];
     const planned: PlannedJob[] = [];
     const build = (before: AccountView) => {
-      const epoch = outcomeEpoch(this.deps.leases.current(account)) ?? 0;
+      const epoch = getOutcomeRankingEpoch(this.deps.leases.current(account)) ?? 0;
       const hids = new Map<string, number>();
       const now = this.deps.clock.now();
       for (const { plan, history, job: given, fetch, known, isWhole } of wanted) {
@@ -240,7 +247,9 @@ export class Submitter {
         planned.push(jobPlan);
         if (known) jobPlan.drafts.push(this.knownOutcome(job, epoch, now, known));
         if (isWhole) {
-          jobPlan.drafts = notMadeYet(before, jobPlan.drafts).sort((a, b) => Number(isJob(a)) - Number(isJob(b)));
+          jobPlan.drafts = dropExistingItemDrafts(before, jobPlan.drafts).sort(
+            (a, b) => Number(isJob(a)) - Number(isJob(b)),
+          );
         }
         if (known) continue;
         notes.push({
@@ -253,9 +262,9 @@ export class Submitter {
           ...(request ? { request } : {}),
         });
       }
-      const drafts = withNewAccess(
+      const drafts = addInheritedAccess(
         before,
-        planned.flatMap(({ drafts }) => withStandIn(this.deps.leases.current(account), drafts)),
+        planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(this.deps.leases.current(account), drafts)),
       );
       staged?.();
       return { drafts, notes, also: notes.map((note) => this.deps.queue.record(note)) };
@@ -272,13 +281,13 @@ export class Submitter {
     return planned.map(({ submitted }) => submitted);
   }
 
-  private knownOutcome(id: string, epoch: number, endedAt: number, known: KnownEnd): Draft {
+  private knownOutcome(id: string, epoch: number, endedAt: number, known: PrecomputedOutcome): DraftEntry {
     const nothing = { exitCode: null, commandLine: '', stdout: '', stderr: '', startedAt: null };
     const run = { id, epoch, attempt: 1, executor: this.peerId, endedAt };
-    return draftOf('job.outcome', { ...nothing, ...known, ...run });
+    return createDraftEntry('job.outcome', { ...nothing, ...known, ...run });
   }
 
-  private identityOf(job: string): Identity {
+  private identityOf(job: string): JobAndOutputIds {
     return { job, output: (name) => this.deps.derivedId(job, name) };
   }
 }

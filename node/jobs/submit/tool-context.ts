@@ -4,22 +4,28 @@
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import type { AccountView, CollectionRecord, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
-import { contentOf, hidOf, isVisitor } from '../../../protocol/account/records.js';
+import { getDatasetContent, getHistoryItemNumber, isAnonymousAccount } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { errnoOf } from '../../../protocol/blobs/disk.js';
+import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from '../../data/collections/places.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import {
+  COLLECTION_NESTING_MAX,
+  type CollectionSlot,
+  findCollectionSlot,
+  getPopulatedState,
+  listCollectionSlots,
+} from '../../data/collections/traversal.js';
 import type { ContentsPage, ContentsQuery } from '../../data/datasets/contents.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
-import { NO_ACTIVITY } from '../../data/datasets/facts.js';
-import { buildsOf, lengthsPath } from '../../data/datasets/genome-builds.js';
+import { getChromosomeLengthsPath, listCustomBuilds } from '../../data/datasets/genome-builds.js';
+import { NO_JOB_ACTIVITY } from '../../data/datasets/item-info.js';
 import { listItems } from '../../data/datasets/listing.js';
-import { type LongPage, readElements } from '../../data/datasets/long-lists.js';
-import { itemsIn } from '../../data/histories/item-walk.js';
-import { compressionOf } from '../../formats/datatypes/prefix.js';
+import { type LazyItemPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
+import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { detectCompression } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
-import { asList, isSheetType } from '../../toolbox/parameters/collection-type.js';
+import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../../toolbox/tool.js';
 
 export interface ToolContextDeps {
@@ -43,19 +49,19 @@ const LINES_BYTES_MAX = 1024 * 1024;
 const LINES_MAX = 50_000;
 
 /** Preloads the records that a tool form offers, in batches that yield. Await it before building the form. */
-export async function readChoices(
+export async function preloadFormOptions(
   view: AccountView,
   history: HistoryRecord,
   deps: {
     histories: { catchUp(view: AccountView, records: HistoryRecord[]): Promise<void> };
-    datasets: { longPage(view: AccountView, history: string, query: ContentsQuery): Promise<LongPage> };
+    datasets: { longPage(view: AccountView, history: string, query: ContentsQuery): Promise<LazyItemPage> };
   },
 ): Promise<void> {
   await deps.histories.catchUp(view, [history]);
-  const slices = new Slices('loading tool form options');
+  const slices = new EventLoopYielder('loading tool form options');
   await slices.each((await deps.datasets.longPage(view, history.id, CHOICES)).items, () => {});
-  for (const record of itemsIn(view, history.id, 'collection')) {
-    if (isOffered(record)) await readElements(view, record, slices);
+  for (const record of iterateHistoryRecords(view, history.id, 'collection')) {
+    if (isOffered(record)) await preloadCollectionElements(view, record, slices);
   }
 }
 
@@ -63,14 +69,14 @@ function isOffered({ deleted, visible }: CollectionRecord): boolean {
   return !deleted && visible !== false;
 }
 
-export function toolContext(view: AccountView, historyId: string, deps: ToolContextDeps): ToolContext {
+export function createToolContext(view: AccountView, historyId: string, deps: ToolContextDeps): ToolContext {
   const { blobs, tables } = deps;
   const describe = (record: DatasetRecord): ToolDataset => ({
     record,
-    content: contentOf(view, record),
-    hid: hidOf(record),
+    content: getDatasetContent(view, record),
+    hid: getHistoryItemNumber(record),
   });
-  const elementAt = (place: Place, depth: number): ToolElement | undefined => {
+  const elementAt = (place: CollectionSlot, depth: number): ToolElement | undefined => {
     const { identifier, dataset, collection } = place;
     if (dataset) {
       return {
@@ -81,27 +87,32 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
         },
       };
     }
-    if (collection === undefined || depth > NESTING_MAX) return undefined;
+    if (collection === undefined || depth > COLLECTION_NESTING_MAX) return undefined;
     const { id, collectionType } = collection;
-    return { id, identifier, collectionType: asList(collectionType), elements: elementsOf(collection, depth + 1) };
+    return {
+      id,
+      identifier,
+      collectionType: sampleSheetToListType(collectionType),
+      elements: elementsOf(collection, depth + 1),
+    };
   };
   const elementsOf = (record: CollectionRecord, depth: number): ToolElement[] =>
-    placesIn(view, record).flatMap((place) => {
+    listCollectionSlots(view, record).flatMap((place) => {
       // Fail on a missing element, or the tool would silently run on an incomplete collection.
       if (!place.dataset && !place.collection) throw datasetErrors('elements-missing', { name: record.name });
       return elementAt(place, depth) ?? [];
     });
   const describeCollection = (record: CollectionRecord): ToolCollection => {
     const { id, name, tags } = record;
-    const collectionType = asList(record.collectionType);
+    const collectionType = sampleSheetToListType(record.collectionType);
     const tree = once(() => elementsOf(record, 0));
     const leaves = once(() => leavesOf(tree()));
     return {
       id,
       name,
-      hid: hidOf(record),
+      hid: getHistoryItemNumber(record),
       collectionType,
-      ...(isSheetType(record.collectionType) ? { sheetType: record.collectionType, sheet: record.sheet } : {}),
+      ...(isSampleSheetType(record.collectionType) ? { sheetType: record.collectionType, sheet: record.sheet } : {}),
       get elements() {
         return leaves();
       },
@@ -123,9 +134,9 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
   return {
     historyId,
     tables: cacheTables(tables),
-    ownBuilds: () => buildsOf(view),
-    ownLengths: (build) => lengthsPath(view, build, blobs),
-    ...(account && !isVisitor(account)
+    ownBuilds: () => listCustomBuilds(view),
+    ownLengths: (build) => getChromosomeLengthsPath(view, build, blobs),
+    ...(account && !isAnonymousAccount(account)
       ? { user: { id: account.id, email: account.email, name: account.username } }
       : {}),
     dataset(id) {
@@ -145,27 +156,27 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
       return record && collectionOf(record);
     },
     element(id) {
-      const found = findPlace(view, id);
+      const found = findCollectionSlot(view, id);
       return found && elementAt(found.place, 0);
     },
     choices() {
       const { items } =
-        deps.datasets?.list(view, historyId, CHOICES) ?? listItems(view, [historyId], CHOICES, NO_ACTIVITY);
+        deps.datasets?.list(view, historyId, CHOICES) ?? listItems(view, [historyId], CHOICES, NO_JOB_ACTIVITY);
       return items.flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : []));
     },
     collections() {
       return view
         .items(historyId)
         .collections.filter(isOffered)
-        .filter((record) => populationOf(view, record).is === 'ok')
-        .sort((a, b) => hidOf(b) - hidOf(a))
+        .filter((record) => getPopulatedState(view, record).is === 'ok')
+        .sort((a, b) => getHistoryItemNumber(b) - getHistoryItemNumber(a))
         .slice(0, CHOICES_MAX)
         .map(collectionOf);
     },
     lines(id) {
       if (read.has(id)) return read.get(id);
       const record = view.get('dataset', id);
-      const content = record === undefined || record.purged ? undefined : contentOf(view, record);
+      const content = record === undefined || record.purged ? undefined : getDatasetContent(view, record);
       const blob = content?.files.find(({ role }) => role === 'primary')?.blob;
       const lines = content?.size === 0 ? [] : blob === undefined ? undefined : firstLines(blobs, blob);
       read.set(id, lines);
@@ -177,7 +188,7 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
 /**
  * Returns the context as if no dataset had finished. Validation errors that disappear with it are caused by content.
  */
-export function withoutContents(context: ToolContext): ToolContext {
+export function maskDatasetContents(context: ToolContext): ToolContext {
   const unfinished = (dataset: ToolDataset) => ({ ...dataset, content: undefined });
   return {
     ...context,
@@ -231,7 +242,7 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | un
     file = openSync(blobs.path(blob), 'r');
   } catch (error) {
     // A file that has vanished is fetched again before its job starts.
-    if (!isDomainError(error) && errnoOf(error) !== 'ENOENT') throw error;
+    if (!isDomainError(error) && getErrnoCode(error) !== 'ENOENT') throw error;
     return undefined;
   }
   const buffer = Buffer.alloc(LINES_BYTES_MAX);
@@ -244,7 +255,7 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | un
     closeSync(file);
   }
   const bytes = buffer.subarray(0, length);
-  if (bytes.includes(0) || compressionOf(bytes) !== undefined) return undefined;
+  if (bytes.includes(0) || detectCompression(bytes) !== undefined) return undefined;
   const lines = bytes.toString('utf8').split(/\r?\n/);
   // The last piece is either empty or an unterminated line. Drop it if the read limit may have truncated it.
   const last = lines.pop();

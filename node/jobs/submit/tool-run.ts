@@ -1,16 +1,16 @@
 /** Plans the jobs for a request to run a tool: resolves the parameters and determines the outputs, without writing. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { asList, asSheet } from '../../toolbox/parameters/collection-type.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { listToSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
 import type { ExpandedJob, MapOver, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import { operationOutputType } from '../collection-ops/output-type.js';
-import type { ImplicitCollection, Submission } from '../job.js';
+import type { ImplicitCollection, JobSubmission } from '../job.js';
 import { nameTags } from './name-tags.js';
 
 export type ToolRunPlan =
   | {
-      submissions: Submission[];
+      submissions: JobSubmission[];
       /** The implicit collections created by mapping over collections. They have no elements if there are no jobs. */
       implicit: ImplicitCollection[];
     }
@@ -31,14 +31,14 @@ export function planToolRun(toolbox: Planner, tool: Tool, inputs: JsonObject, co
 }
 
 /** Plans a tool run, yielding regularly so that mapping over a long list does not block other users. */
-export async function planInTurns(...given: Parameters<typeof planToolRun>): Promise<ToolRunPlan> {
+export async function planToolRunAsync(...given: Parameters<typeof planToolRun>): Promise<ToolRunPlan> {
   const [toolbox, tool, inputs, context] = given;
   await toolbox.loadChoices?.(tool, { inputs, context });
   const steps = planning(...given);
   for (;;) {
     const { done, value } = steps.next();
     if (done) return value;
-    await nextTurn();
+    await yieldToEventLoop();
   }
 }
 
@@ -63,7 +63,7 @@ function* planning(
     return { submissions: [], implicit: implicit.map((collection) => ({ ...collection, identifiers: [] })) };
   }
   const outer = (mapOver?.over ?? []).map(({ id }) => context.collection(id)?.tags);
-  const submissions: Submission[] = [];
+  const submissions: JobSubmission[] = [];
   for (const job of jobs) {
     if (submissions.length % JOBS_PER_YIELD === JOBS_PER_YIELD - 1) yield;
     const tags = nameTags([...outer, ...tagsOf(tool, job, context)]);
@@ -88,7 +88,7 @@ function tagsOf(tool: Tool, { inputs }: ExpandedJob, context: ToolContext): (rea
     });
 }
 
-function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: ToolContext): Submission {
+function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: ToolContext): JobSubmission {
   const planned = toolbox.outputPlan(tool, job, context);
   // The elements of a collection operation's output are only known after it has run.
   const isOperation = tool.action === 'operation';
@@ -128,7 +128,7 @@ function implicitOf(
   toolbox: Planner,
   tool: Tool,
   jobs: readonly ExpandedJob[],
-  submissions: readonly Submission[],
+  submissions: readonly JobSubmission[],
   mapOver: MapOver,
   context: ToolContext,
 ): ImplicitCollection[] {
@@ -136,7 +136,7 @@ function implicitOf(
   for (const [index, { outputs, collections = [] }] of submissions.entries()) {
     const items = [
       ...outputs.filter(({ element }) => element === undefined).map((output) => ({ ...output, inner: '' })),
-      ...collections.map((one) => ({ ...one, inner: `:${asList(one.collectionType)}` })),
+      ...collections.map((one) => ({ ...one, inner: `:${sampleSheetToListType(one.collectionType)}` })),
     ];
     const job = jobs[index];
     let labels: ReadonlyMap<string, string> | undefined;
@@ -160,7 +160,7 @@ function implicitOf(
 
 /** Converts an implicit collection to a sample sheet with the input's rows, if their identifiers match. */
 function withRows(collection: ImplicitCollection, sheets: readonly SampleSheet[]): ImplicitCollection {
-  const collectionType = asSheet(collection.collectionType);
+  const collectionType = listToSampleSheetType(collection.collectionType);
   const names = collection.identifiers.flatMap((path) => path?.[0] ?? []);
   const sheet = sheets.find(({ rows }) => names.every((name) => Object.hasOwn(rows, name)));
   return collectionType && sheet ? { ...collection, collectionType, sheet } : collection;

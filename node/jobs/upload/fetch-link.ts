@@ -3,26 +3,26 @@
  * reads only a limited amount, because linked files tend to be large.
  */
 import { rm, symlink } from 'node:fs/promises';
-import { jsonBytes } from '../../data/datasets/outcome-size.js';
-import { type FileSource, sourceUri } from '../../data/file-sources/file-sources.js';
-import { linkablePlace, stampOf } from '../../data/file-sources/linked-files.js';
+import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import { type FileSource, formatFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import { openInFolder } from '../../data/file-sources/source-folder.js';
-import { hashOf } from '../../formats/archives/archive.js';
+import { computeFileChecksum } from '../../formats/archives/archive.js';
 import type { Datatypes, InspectLimits } from '../../formats/datatypes/datatypes.js';
-import { compressionOf, readPackedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
-import { textForm } from '../../formats/datatypes/text-encoding.js';
-import { sourceErrors } from '../../remote/errors.js';
+import { detectCompression, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
+import { detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 import type { FileHash } from '../job.js';
 import { inspectOutput } from '../outputs/collect.js';
-import type { RunFetch, RunOutputResult } from '../run-spec.js';
-import { checkClaim, isTextType } from './upload-claims.js';
+import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
+import { checkDeclaredDatatype, isTextType } from './datatype-check.js';
 
 /** Maximum size of a link's URI, so that an outcome with many links fits in one log entry. */
 const LINK_BYTES_MAX = 1024;
 const PROBE_BYTES = 64 * 1024;
 const LIMITS: InspectLimits = { countedBytesMax: 1024 ** 3, decompressedBytesMax: 1024 ** 3 };
 
-export interface LinkDeps {
+export interface LinkedUploadDeps {
   datatypes: Datatypes;
   /** Creates the output's index file, if its datatype has one. */
   indexed: (result: RunOutputResult) => Promise<RunOutputResult>;
@@ -32,16 +32,17 @@ export interface LinkDeps {
  * Inspects a file and returns a result that links to it.
  * @throws A file source error, or a user-facing `Error`
  */
-export async function linkItem(
-  deps: LinkDeps,
-  item: RunFetch,
+export async function linkUploadItem(
+  deps: LinkedUploadDeps,
+  item: UploadRunItem,
   sources: readonly FileSource[],
 ): Promise<RunOutputResult> {
   const { output, link, remote } = item;
   if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');
-  const place = linkablePlace(sources, remote.url);
-  const uri = sourceUri(place.source, place.path);
-  if (jsonBytes(uri) > LINK_BYTES_MAX) throw sourceErrors('not-linked', { uri, reason: 'its path is too long' });
+  const place = parseLinkableUri(sources, remote.url);
+  const uri = formatFileSourceUri(place.source, place.path);
+  if (getJsonByteLength(uri) > LINK_BYTES_MAX)
+    throw fileSourceErrors('not-linked', { uri, reason: 'its path is too long' });
   const { file, stat, real } = await openInFolder(place);
   await file.close();
   try {
@@ -52,7 +53,7 @@ export async function linkItem(
     const notes = stat.size === 0 ? [] : await findWarnings(deps, item);
     const { file: _, info, ...seen } = await deps.indexed(await inspectOutput(deps, output, '', LIMITS));
     const infoText = [item.info ?? '', info, ...notes].filter((line) => line !== '').join('\n');
-    return { ...seen, info: infoText, linked: { ...link, uri, ...stampOf(stat) } };
+    return { ...seen, info: infoText, linked: { ...link, uri, ...getSizeAndMtime(stat) } };
   } finally {
     await rm(output.file, { force: true });
   }
@@ -61,7 +62,7 @@ export async function linkItem(
 /** Verifies a file's checksums, and throws a user-facing error on a mismatch. */
 export async function checkHashes(file: string, hashes: readonly FileHash[] = []): Promise<void> {
   for (const { algorithm, value } of hashes) {
-    const hash = await hashOf(file, algorithm);
+    const hash = await computeFileChecksum(file, algorithm);
     if (hash !== value.toLowerCase()) {
       throw new Error(`The file does not match its checksum: its ${algorithm} is ${hash}, but ${value} was expected.`);
     }
@@ -69,14 +70,15 @@ export async function checkHashes(file: string, hashes: readonly FileHash[] = []
 }
 
 /** Returns warnings about problems that copying the file would have fixed, such as its encoding or line endings. */
-async function findWarnings(deps: LinkDeps, item: RunFetch): Promise<string[]> {
+async function findWarnings(deps: LinkedUploadDeps, item: UploadRunItem): Promise<string[]> {
   const { file, extension } = item.output;
   const plain = await readPrefix(file, PROBE_BYTES);
-  const compression = compressionOf(plain.bytes);
-  const head = compression && compression !== 'xz' ? await readPackedPrefix(file, compression, PROBE_BYTES) : plain;
+  const compression = detectCompression(plain.bytes);
+  const head =
+    compression && compression !== 'xz' ? await readDecompressedPrefix(file, compression, PROBE_BYTES) : plain;
   if (head === undefined || compression === 'xz') return [];
-  const notes = checkClaim(deps, item, head);
-  const form = textForm(head.bytes);
+  const notes = checkDeclaredDatatype(deps, item, head);
+  const form = detectTextEncoding(head.bytes);
   const isText = form && (extension === 'auto' || isTextType(deps, extension));
   const problems = [
     ...(form && form.encoding !== 'utf-8' ? ['is not in UTF-8'] : []),

@@ -7,32 +7,43 @@
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { niceSize } from '../../../protocol/runtime/text/amounts.js';
-import { misfitOf } from '../../data/collections/new-collection.js';
-import { BASE64 } from '../../data/datasets/origin-uri.js';
-import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
-import { readSource } from '../../data/file-sources/sources.js';
-import { type ArchivedFile, bagContent, unpackArchive, withoutRoot } from '../../formats/archives/archive.js';
-import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { BrokenOff, type DownloadDeps, type DownloadOptions, download, type Remote } from '../../remote/download.js';
-import type { FetchArchive } from '../job.js';
-import { explain, failedOutput, isUndecided } from '../outputs/collect.js';
-import { FOUND_MAX } from '../outputs/found.js';
-import { freeBytesAt, isNoRoom, RoomLacking, writeInRoom } from '../room.js';
+import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
+import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
+import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
+import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { readFromFileSource } from '../../data/file-sources/sources.js';
 import {
-  type RunFetch,
+  type ArchivedFile,
+  readBagItPayload,
+  stripCommonRootFolder,
+  unpackArchive,
+} from '../../formats/archives/archive.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import {
+  type DownloadDeps,
+  type DownloadOptions,
+  download,
+  type RemoteFileRequest,
+  UnresumableDownloadError,
+} from '../../remote/download.js';
+import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
+import type { UploadArchiveOptions } from '../job.js';
+import { describeOutputError, failedOutputResult, isAutoDetectExtension } from '../outputs/collect.js';
+import { DISCOVERED_DATASETS_MAX } from '../outputs/found.js';
+import {
+  getRunFolderPaths,
   type RunOutputResult,
   type RunResult,
   type RunSpec,
-  type RunWork,
-  runPaths,
+  type RunWorkload,
+  type UploadRunItem,
 } from '../run-spec.js';
-import { deferredOutput, originOf } from '../submit/deferred.js';
-import { fetchItem } from './fetch.js';
-import { checkHashes, linkItem } from './fetch-link.js';
-import type { FetchOptions } from './unpack-upload.js';
+import { buildDeferredOutput, getUploadOrigin } from '../submit/deferred.js';
+import { convertUploadedFile } from './fetch.js';
+import { checkHashes, linkUploadItem } from './fetch-link.js';
+import type { UploadSizeOptions } from './unpack-upload.js';
 
-export interface FetchRunDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
+export interface UploadRunDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
   datatypes: Datatypes;
   clock: Clock;
   /** Creates the output's index file, if its datatype has one. */
@@ -41,7 +52,7 @@ export interface FetchRunDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
   tell: (text: string) => void;
 }
 
-type FetchWork = Extract<RunWork, { kind: 'fetch' }>;
+type FetchWork = Extract<RunWorkload, { kind: 'fetch' }>;
 type Fetched = Pick<RunResult, 'state' | 'outputs' | 'found' | 'elements' | 'message'>;
 
 /** Maximum number of attempts to download a file from the start, if the server cannot resume. */
@@ -51,20 +62,25 @@ const WAIT_MAX_MS = 10 * 60_000;
 const PROGRESS_INTERVAL_MS = 2000;
 const MESSAGES_MAX = 20;
 
-export function runFetch(deps: FetchRunDeps, spec: RunSpec, work: FetchWork, signal: AbortSignal): Promise<Fetched> {
+export function runUploadJob(
+  deps: UploadRunDeps,
+  spec: RunSpec,
+  work: FetchWork,
+  signal: AbortSignal,
+): Promise<Fetched> {
   return new UploadRun(deps, spec, work, signal).run();
 }
 
 class UploadRun {
   private readonly outputs: RunOutputResult[] = [];
-  private readonly found: { item: RunFetch; result: RunOutputResult & { file: string } }[] = [];
+  private readonly found: { item: UploadRunItem; result: RunOutputResult & { file: string } }[] = [];
   /** Error messages by collection name. */
   private readonly problems = new Map<string, string[]>();
-  private readonly limits: FetchOptions;
+  private readonly limits: UploadSizeOptions;
   private reportedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
-    private readonly deps: FetchRunDeps,
+    private readonly deps: UploadRunDeps,
     private readonly spec: RunSpec,
     private readonly work: FetchWork,
     private readonly signal: AbortSignal,
@@ -74,14 +90,14 @@ class UploadRun {
   }
 
   async run(): Promise<Fetched> {
-    await mkdir(runPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
+    await mkdir(getRunFolderPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
     for (const [index, item] of this.work.items.entries()) await this.processItem(item, index);
     const elements: NonNullable<RunResult['elements']> = {};
     const dropped = new Set<string>();
     for (const { name, collectionType } of this.work.collections ?? []) {
       const members = this.found.filter(({ item }) => item.place?.collection === name);
       const places = members.map(({ item }) => item.place?.identifiers ?? []);
-      const mismatch = this.problems.has(name) ? undefined : misfitOf(collectionType, places);
+      const mismatch = this.problems.has(name) ? undefined : findCollectionTypeMismatch(collectionType, places);
       if (mismatch !== undefined) this.problems.set(name, [`The collection cannot be created: ${mismatch}.`]);
       if (this.problems.has(name)) dropped.add(name);
       else elements[name] = members.map(({ result }, at) => ({ identifiers: places[at] ?? [], key: result.name }));
@@ -105,38 +121,41 @@ class UploadRun {
     };
   }
 
-  private async processItem(item: RunFetch, index: number): Promise<void> {
+  private async processItem(item: UploadRunItem, index: number): Promise<void> {
     this.signal.throwIfAborted();
     const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
-    const unpacked = `${runPaths(this.spec.folder).temporary}/archive-${index}`;
+    const unpacked = `${getRunFolderPaths(this.spec.folder).temporary}/archive-${index}`;
     try {
-      if (item.isDeferred) return await this.recordResult(item, deferredOutput(item, typeByName(this.deps, item)));
+      if (item.isDeferred) return await this.recordResult(item, buildDeferredOutput(item, typeByName(this.deps, item)));
       if (item.link) {
-        const linked = await linkItem(this.deps, item, this.spec.limits.fileSources ?? []);
-        return await this.recordResult(item, { ...linked, ...originOf(item) });
+        const linked = await linkUploadItem(this.deps, item, this.spec.limits.fileSources ?? []);
+        return await this.recordResult(item, { ...linked, ...getUploadOrigin(item) });
       }
       const serverName = await this.downloadItem(item, index);
       const naming = item.takesServerName && serverName !== undefined ? { label: serverName } : {};
       const whole = await this.withExtra(item, `${unpacked}-extra`);
-      if (item.archive === undefined) await this.convertItem(whole, { ...originOf(item), ...naming });
+      if (item.archive === undefined) await this.convertItem(whole, { ...getUploadOrigin(item), ...naming });
       else for (const one of await this.extractItems(item, unpacked)) await this.convertItem(one);
     } catch (error) {
       this.signal.throwIfAborted();
-      if (isNoRoom(error)) throw error;
-      await this.recordResult(item, failedOutput(item.output, explain(error)));
+      if (isOutOfSpaceError(error)) throw error;
+      await this.recordResult(item, failedOutputResult(item.output, describeOutputError(error)));
     } finally {
       for (const file of fetched) if (file !== undefined) await rm(file, { force: true });
       for (const one of [unpacked, `${unpacked}-extra`]) await rm(one, { recursive: true, force: true });
     }
   }
 
-  private async convertItem(item: RunFetch, origin: Pick<RunOutputResult, 'origin' | 'label'> = {}): Promise<void> {
+  private async convertItem(
+    item: UploadRunItem,
+    origin: Pick<RunOutputResult, 'origin' | 'label'> = {},
+  ): Promise<void> {
     this.signal.throwIfAborted();
-    const converted = await this.deps.indexed(await fetchItem(this.deps, item, this.limits));
+    const converted = await this.deps.indexed(await convertUploadedFile(this.deps, item, this.limits));
     await this.recordResult(item, converted.state === 'error' ? converted : { ...converted, ...origin });
   }
 
-  private async recordResult(item: RunFetch, result: RunOutputResult): Promise<void> {
+  private async recordResult(item: UploadRunItem, result: RunOutputResult): Promise<void> {
     const { place } = item;
     if (place === undefined) {
       this.outputs.push(result);
@@ -155,7 +174,7 @@ class UploadRun {
   }
 
   /** Downloads the item's files and checks its hashes. Returns the file name that the server suggests. */
-  private async downloadItem(item: RunFetch, index: number): Promise<string | undefined> {
+  private async downloadItem(item: UploadRunItem, index: number): Promise<string | undefined> {
     const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
     let serverName: string | undefined;
     if (item.remote) {
@@ -173,19 +192,21 @@ class UploadRun {
   }
 
   private async download(
-    remote: Remote,
+    remote: RemoteFileRequest,
     target: string,
     shown: string,
     more: Pick<DownloadOptions, 'keepsGzip' | 'onName'> = {},
   ): Promise<void> {
-    if (remote.url.startsWith(BASE64)) return writeFile(target, Buffer.from(remote.url.slice(BASE64.length), 'base64'));
+    if (remote.url.startsWith(BASE64_URL_SCHEME))
+      return writeFile(target, Buffer.from(remote.url.slice(BASE64_URL_SCHEME.length), 'base64'));
     const { privateHosts = [], fileSources = [] } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
     const onProgress = (arrived: number, size: number | undefined) => {
       const now = this.deps.clock.monotonic();
       if (now - this.reportedAt < PROGRESS_INTERVAL_MS) return;
       this.reportedAt = now;
-      const part = size === undefined ? niceSize(arrived) : `${niceSize(arrived)} of ${niceSize(size)}`;
+      const part =
+        size === undefined ? formatGalaxySize(arrived) : `${formatGalaxySize(arrived)} of ${formatGalaxySize(size)}`;
       this.deps.tell(`downloading ${shown.slice(0, 255)} (${part})`);
     };
     const onWait = (host: string, ms: number) => {
@@ -197,25 +218,25 @@ class UploadRun {
     // Do not start a download that will not fit on the disk.
     const onSize = async (bytes = 0) => {
       const needed = bytes + minFreeBytes;
-      if (bytes > 0 && (await freeBytesAt(this.spec.folder)) < needed) throw new RoomLacking(needed);
+      if (bytes > 0 && (await getFreeDiskBytes(this.spec.folder)) < needed) throw new InsufficientSpaceError(needed);
     };
     for (let tries = 1; ; tries++) {
       try {
         const options = { bytesMax, signal: this.signal, onProgress, onSize, onWait, waitMaxMs: WAIT_MAX_MS };
-        const bytes = isSourceUri(remote.url)
-          ? readSource(this.deps, sourcePlace(fileSources, remote.url), options)
+        const bytes = isFileSourceUri(remote.url)
+          ? readFromFileSource(this.deps, parseFileSourceUri(fileSources, remote.url), options)
           : download(this.deps, remote, { ...options, ...more, privateHosts });
-        return await writeInRoom(bytes, target, this.limits);
+        return await writeWithSpaceCheck(bytes, target, this.limits);
       } catch (error) {
-        if (!(error instanceof BrokenOff) || tries >= DOWNLOADS_MAX) throw error;
+        if (!(error instanceof UnresumableDownloadError) || tries >= DOWNLOADS_MAX) throw error;
       }
     }
   }
 
   /** Returns the item with its archives of extra files replaced by their extracted contents. */
-  private async withExtra(item: RunFetch, folder: string): Promise<RunFetch> {
+  private async withExtra(item: UploadRunItem, folder: string): Promise<UploadRunItem> {
     if (!item.extra?.some(({ archive }) => archive !== undefined)) return item;
-    const extra: NonNullable<RunFetch['extra']> = [];
+    const extra: NonNullable<UploadRunItem['extra']> = [];
     for (const [index, one] of item.extra.entries()) {
       const files = one.archive && (await this.filesIn(one.file, one.archive, `${folder}/${index}`));
       const prefix = one.path === '' ? '' : `${one.path}/`;
@@ -225,27 +246,27 @@ class UploadRun {
     return { ...item, extra };
   }
 
-  private async filesIn(source: string, archive: FetchArchive, folder: string): Promise<ArchivedFile[]> {
+  private async filesIn(source: string, archive: UploadArchiveOptions, folder: string): Promise<ArchivedFile[]> {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     let left = this.limits.bytesMax;
     const all = await unpackArchive(source, {
       folder,
-      filesMax: FOUND_MAX,
+      filesMax: DISCOVERED_DATASETS_MAX,
       write: (content, file) => {
         const bounded = atMost(content, left, (bytes) => {
           left -= bytes;
         });
-        return writeInRoom(bounded, file, this.limits);
+        return writeWithSpaceCheck(bounded, file, this.limits);
       },
     });
-    const payload = archive.kind === 'bag' ? await bagContent(all) : all;
-    const files = archive.dropsRoot ? withoutRoot(payload) : payload;
+    const payload = archive.kind === 'bag' ? await readBagItPayload(all) : all;
+    const files = archive.dropsRoot ? stripCommonRootFolder(payload) : payload;
     if (files.length === 0) throw new Error('There are no files in the archive.');
     return files;
   }
 
   /** Extracts an archive and returns one upload item per file. */
-  private async extractItems(item: RunFetch, folder: string): Promise<RunFetch[]> {
+  private async extractItems(item: UploadRunItem, folder: string): Promise<UploadRunItem[]> {
     const { archive, place, remote: _, extra: __, hashes: ___, ...rest } = item;
     const files = archive ? await this.filesIn(item.source, archive, folder) : [];
     return files.map(({ path, file }, number) => {
@@ -264,8 +285,8 @@ class UploadRun {
 }
 
 /** Returns the chosen datatype or, failing that, the longest suffix of the file name that is a known datatype. */
-function typeByName({ datatypes }: Pick<FetchRunDeps, 'datatypes'>, { name, output }: RunFetch): string {
-  if (!isUndecided(output.extension)) return output.extension;
+function typeByName({ datatypes }: Pick<UploadRunDeps, 'datatypes'>, { name, output }: UploadRunItem): string {
+  if (!isAutoDetectExtension(output.extension)) return output.extension;
   const parts = name.toLowerCase().split('.').slice(1);
   const endings = parts.map((_, index) => parts.slice(index).join('.'));
   return endings.find((ending) => datatypes.get(ending) !== undefined) ?? 'data';
@@ -286,7 +307,7 @@ async function* atMost(
 }
 
 function asFound(
-  { place, name, createdFrom, tags = [], genomeBuild }: RunFetch,
+  { place, name, createdFrom, tags = [], genomeBuild }: UploadRunItem,
   result: RunOutputResult & { file: string },
 ) {
   return {

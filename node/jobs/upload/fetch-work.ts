@@ -1,20 +1,20 @@
 /** Builds the description of an upload that a handler receives: each file's source and its target output. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { RunFetch, RunWork, runPaths } from '../run-spec.js';
-import type { FetchFile } from '../submit/spool.js';
-import { fetchOutput } from '../submit/submission.js';
+import type { getRunFolderPaths, RunWorkload, UploadRunItem } from '../run-spec.js';
+import type { SpooledUploadItem } from '../submit/spool.js';
+import { uploadOutputName } from '../submit/submission.js';
 
-export function fetchWork(
+export function buildUploadWorkload(
   { job, view }: { job: JobRecord; view: AccountView },
-  files: readonly FetchFile[],
-  paths: ReturnType<typeof runPaths>,
+  files: readonly SpooledUploadItem[],
+  paths: ReturnType<typeof getRunFolderPaths>,
   outputFile: (name: string) => string,
-): RunWork {
-  const items = files.map((file, index): RunFetch => {
+): RunWorkload {
+  const items = files.map((file, index): UploadRunItem => {
     const { name, toPosixLines, spaceToTab, autoDecompress, extension, genomeBuild, tags } = file;
-    const output = fetchOutput(index);
+    const output = uploadOutputName(index);
     const isDeclared = job.outputs[output] !== undefined;
-    const local = (source: FetchFile['source'], number: string) => {
+    const local = (source: SpooledUploadItem['source'], number: string) => {
       if (source.kind === 'file') return { file: source.path };
       const { kind: _, ...remote } = source;
       return { file: `${paths.temporary}/${number}`, remote };
@@ -26,7 +26,11 @@ export function fetchWork(
       ...local(one.source, `${index}-${place}`),
     }));
     return {
-      ...{ name, source, toPosixLines, spaceToTab, autoDecompress },
+      name,
+      source,
+      toPosixLines,
+      spaceToTab,
+      autoDecompress,
       ...(remote === undefined ? {} : { remote }),
       ...(file.info === undefined ? {} : { info: file.info }),
       ...(extra === undefined ? {} : { extra }),

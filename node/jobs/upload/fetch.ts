@@ -8,19 +8,35 @@ import { constants, createReadStream } from 'node:fs';
 import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { checkWhole, endsAsBgzf, isBgzf } from '../../formats/archives/unpack.js';
+import { assertNotTruncated, hasBgzfEndMarker, isBgzf } from '../../formats/archives/decompress.js';
 import type { Datatypes, InspectLimits } from '../../formats/datatypes/datatypes.js';
-import { unpackedType } from '../../formats/datatypes/inspect.js';
-import { type Prefix, readPackedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
-import { endRemarks, formatRemark, remarksOn } from '../../formats/datatypes/remarks.js';
-import { asUtf8, decodeText, END_OF_TEXT, type TextForm, textForm } from '../../formats/datatypes/text-encoding.js';
-import { explain, failedOutput, filesFolder, inspectOutput, isUndecided } from '../outputs/collect.js';
-import { staysInside } from '../outputs/work-files.js';
-import { isNoRoom, writeInRoom } from '../room.js';
-import type { RunFetch, RunOutputResult } from '../run-spec.js';
-import { lastLines, scanText, TextEnd, TextLines, type TextScan } from './text-lines.js';
-import { type FetchOptions, removeUnpacked, unpackUpload } from './unpack-upload.js';
-import { checkClaim, isTextType, nulNotes } from './upload-claims.js';
+import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
+import { type FilePrefix, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
+import {
+  type DetectedTextEncoding,
+  DOS_EOF_BYTE,
+  decodeText,
+  detectTextEncoding,
+  transcodeToUtf8,
+} from '../../formats/datatypes/text-encoding.js';
+import {
+  getFormatMismatchWarning,
+  getTruncationWarnings,
+  getUploadWarnings,
+} from '../../formats/datatypes/upload-warnings.js';
+import { isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
+import {
+  describeOutputError,
+  extraFilesFolder,
+  failedOutputResult,
+  inspectOutput,
+  isAutoDetectExtension,
+} from '../outputs/collect.js';
+import { isSafeRelativePath } from '../outputs/work-files.js';
+import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
+import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
+import { LineNormalizer, lastLines, scanText, type TextScan, TextTailBuffer } from './text-lines.js';
+import { removeUnpacked, type UploadSizeOptions, unpackUpload } from './unpack-upload.js';
 
 /** Number of leading bytes inspected to detect whether a file is text, and its encoding. */
 const PROBE_BYTES = 64 * 1024;
@@ -30,10 +46,10 @@ const READ_BYTES = 1024 ** 3;
 const READ_RATIO = 50;
 
 /** Converts one uploaded file. A problem with the file becomes a failed output, but a full disk or an abort throws. */
-export async function fetchItem(
+export async function convertUploadedFile(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
-  options: FetchOptions,
+  item: UploadRunItem,
+  options: UploadSizeOptions,
 ): Promise<RunOutputResult> {
   try {
     const converted = await convert(deps, item, options);
@@ -45,11 +61,11 @@ export async function fetchItem(
   } catch (error) {
     options.signal.throwIfAborted();
     await rm(item.output.file, { force: true });
-    if (isNoRoom(error)) throw error;
+    if (isOutOfSpaceError(error)) throw error;
     const isGone = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    return failedOutput(
+    return failedOutputResult(
       item.output,
-      infoText(item, isGone ? ['The uploaded file no longer exists. Upload it again.'] : [explain(error)]),
+      infoText(item, isGone ? ['The uploaded file no longer exists. Upload it again.'] : [describeOutputError(error)]),
     );
   } finally {
     await removeUnpacked(item.output.file);
@@ -58,8 +74,8 @@ export async function fetchItem(
 
 async function convert(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
-  options: FetchOptions,
+  item: UploadRunItem,
+  options: UploadSizeOptions,
 ): Promise<RunOutputResult> {
   const { output } = item;
   if ((await stat(item.source)).size === 0) {
@@ -71,29 +87,30 @@ async function convert(
     return inspectOutput(deps, output, infoText(item, []));
   }
   const { file, packing, notes } = await unpackUpload(deps, item, options);
-  const head = packing ? await readPackedPrefix(file, packing, PROBE_BYTES) : await readPrefix(file, PROBE_BYTES);
-  if (head !== undefined) notes.push(...checkClaim(deps, item, head));
+  const head = packing ? await readDecompressedPrefix(file, packing, PROBE_BYTES) : await readPrefix(file, PROBE_BYTES);
+  if (head !== undefined) notes.push(...checkDeclaredDatatype(deps, item, head));
   if (packing === undefined) notes.push(...(await writeUncompressed(deps, item, file, options)));
   else await linkOrCopy(file, output.file);
   const bytesMax = Math.min(options.bytesMax, READ_BYTES + READ_RATIO * (await stat(output.file)).size);
-  const end = new TextEnd(PROBE_BYTES);
+  const end = new TextTailBuffer(PROBE_BYTES);
   const limits: InspectLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
   if (packing !== undefined) limits.onText = (part) => end.add(part);
   const { fault, ...seen } = await inspectOutput(deps, output, '', limits);
   if (fault !== undefined) throw new Error(fault);
   // Without a line count, the inspection did not reach the end of the file, so check its integrity separately.
   if (packing !== undefined && seen.metadata.data_lines === undefined) {
-    await checkWhole(output.file, packing, bytesMax);
+    await assertNotTruncated(output.file, packing, bytesMax);
   }
   if (packing !== undefined) notes.push(...(await compressedFileWarnings(deps, item, seen, head, end)));
   return { ...seen, info: infoText(item, [seen.info, ...notes]) };
 }
 
-async function linkExtraFiles({ output, extra = [] }: RunFetch): Promise<NonNullable<RunOutputResult['extra']>> {
+async function linkExtraFiles({ output, extra = [] }: UploadRunItem): Promise<NonNullable<RunOutputResult['extra']>> {
   const linked: { path: string; file: string }[] = [];
   for (const { path, file: source } of extra) {
-    if (!staysInside(path)) throw new Error(`The path of the extra file ${path} points outside the dataset's folder.`);
-    const file = join(filesFolder(output.file), path);
+    if (!isSafeRelativePath(path))
+      throw new Error(`The path of the extra file ${path} points outside the dataset's folder.`);
+    const file = join(extraFilesFolder(output.file), path);
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     await linkOrCopy(source, file);
     linked.push({ path, file });
@@ -102,25 +119,25 @@ async function linkExtraFiles({ output, extra = [] }: RunFetch): Promise<NonNull
 }
 
 /** Joins the user's own info text and the upload's warnings. */
-function infoText({ info }: Pick<RunFetch, 'info'>, notes: readonly string[]): string {
+function infoText({ info }: Pick<UploadRunItem, 'info'>, notes: readonly string[]): string {
   return [info ?? '', ...notes].filter((line) => line !== '').join('\n');
 }
 
 /** Writes an uncompressed file to its output, converting text as requested. Returns warnings for the user. */
 async function writeUncompressed(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
+  item: UploadRunItem,
   file: string,
-  options: FetchOptions,
+  options: UploadSizeOptions,
 ): Promise<string[]> {
   const { output, toPosixLines, spaceToTab } = item;
-  const isAuto = isUndecided(output.extension);
+  const isAuto = isAutoDetectExtension(output.extension);
   const probe = await readPrefix(file, PROBE_BYTES);
-  const form = textForm(probe.bytes);
+  const form = detectTextEncoding(probe.bytes);
   const notes: string[] = [];
   if (form === undefined) {
     await linkOrCopy(file, output.file);
-    return isAuto || isTextType(deps, output.extension) ? nulNotes(probe) : [];
+    return isAuto || isTextType(deps, output.extension) ? warnAboutNulCharacters(probe) : [];
   }
   const isWide = form.encoding !== 'utf-8';
   // Treat UTF-16 and UTF-32 as text without sniffing, which only works on UTF-8.
@@ -132,15 +149,15 @@ async function writeUncompressed(
     return notes;
   }
   const { size } = await stat(file);
-  const end = !isWide && (await lastByte(file)) === END_OF_TEXT ? size - 1 : size;
+  const end = !isWide && (await lastByte(file)) === DOS_EOF_BYTE ? size - 1 : size;
   const scan: TextScan = isWide ? { hasOtherLineEnds: true, isOpen: false } : await scanText(file, form.markBytes, end);
   const isOther = scan.hasOtherLineEnds || form.markBytes > 0 || end < size;
   if (spaceToTab || (toPosixLines && isOther)) {
     const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });
     await pipeline(
-      toPosixLines ? asUtf8(bytes, form) : bytes,
-      new TextLines({ posix: toPosixLines, tabs: spaceToTab }),
-      (lines) => writeInRoom(lines, output.file, options),
+      toPosixLines ? transcodeToUtf8(bytes, form) : bytes,
+      new LineNormalizer({ posix: toPosixLines, tabs: spaceToTab }),
+      (lines) => writeWithSpaceCheck(lines, output.file, options),
       { signal: options.signal },
     );
   } else await linkOrCopy(file, output.file);
@@ -163,7 +180,7 @@ const FORMATS = [
 
 interface TextSample {
   /** The beginning of the text. */
-  head: Prefix;
+  head: FilePrefix;
   extension: string;
   /** The last lines of the text, if they were read. */
   end: string | undefined;
@@ -172,36 +189,40 @@ interface TextSample {
 }
 
 /** Returns warnings about unexpected content in a text file, compressed or not. */
-function textNotes(deps: { datatypes: Datatypes }, { name }: RunFetch, { head, end, isOpen, ...seen }: TextSample) {
+function textNotes(
+  deps: { datatypes: Datatypes },
+  { name }: UploadRunItem,
+  { head, end, isOpen, ...seen }: TextSample,
+) {
   const text = decodeText(head.bytes);
-  const extension = unpackedType(seen.extension);
+  const extension = stripCompressionSuffix(seen.extension);
   const kinds = [extension, ...(deps.datatypes.get(extension)?.parents ?? [])];
   const format = FORMATS.find(([kind]) => kinds.includes(kind))?.[1];
-  const mismatch = format && formatRemark(text, format);
+  const mismatch = format && getFormatMismatchWarning(text, format);
   if (mismatch !== undefined) return [mismatch];
-  const notes = remarksOn({ text, truncated: head.truncated, extension, name });
+  const notes = getUploadWarnings({ text, truncated: head.truncated, extension, name });
   const kind = format === 'reads' ? format : kinds.includes('tabular') ? 'table' : undefined;
-  if (kind !== undefined && end !== undefined) notes.push(...endRemarks(end, kind, isOpen));
+  if (kind !== undefined && end !== undefined) notes.push(...getTruncationWarnings(end, kind, isOpen));
   return notes;
 }
 
 /** Returns warnings for a file that stays compressed, including problems that conversion would otherwise have fixed. */
 async function compressedFileWarnings(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
+  item: UploadRunItem,
   { extension, metadata }: Pick<RunOutputResult, 'extension' | 'metadata'>,
-  head: Prefix | undefined,
-  end: TextEnd,
+  head: FilePrefix | undefined,
+  end: TextTailBuffer,
 ): Promise<string[]> {
   const { file } = item.output;
   const notes: string[] = [];
-  if ((/(?:^|\.)bam$/.test(extension) || (await isBgzf(file))) && !(await endsAsBgzf(file))) {
+  if ((/(?:^|\.)bam$/.test(extension) || (await isBgzf(file))) && !(await hasBgzfEndMarker(file))) {
     notes.push(
       'The file may be truncated: it lacks the end-of-file marker of BAM and other BGZF files. Compare its size with the original.',
     );
   }
-  const form = head && textForm(head.bytes);
-  if (!head || !form || !isTextType(deps, unpackedType(extension))) return notes;
+  const form = head && detectTextEncoding(head.bytes);
+  if (!head || !form || !isTextType(deps, stripCompressionSuffix(extension))) return notes;
   const problems = [
     ...(form.encoding === 'utf-8' ? [] : [`is in ${encodingName(form.encoding)}`]),
     ...(form.encoding === 'utf-8' && form.markBytes > 0 ? ['begins with a byte-order mark'] : []),
@@ -218,11 +239,15 @@ async function compressedFileWarnings(
 }
 
 /** Returns an encoding's display name, such as `UTF-16` for `utf-16le`. */
-function encodingName(encoding: TextForm['encoding']): string {
+function encodingName(encoding: DetectedTextEncoding['encoding']): string {
   return encoding.slice(0, 'utf-16'.length).toUpperCase();
 }
 
-function encodingNotes({ encoding }: TextForm, isChanged: boolean, scan: { notUtf8InLine?: number }): string[] {
+function encodingNotes(
+  { encoding }: DetectedTextEncoding,
+  isChanged: boolean,
+  scan: { notUtf8InLine?: number },
+): string[] {
   if (encoding !== 'utf-8') {
     const name = encodingName(encoding);
     return isChanged

@@ -1,16 +1,16 @@
 /** Checks the planned items of an upload, and decides for each whether it is copied, linked or deferred. */
-import { misfitOf } from '../../data/collections/new-collection.js';
+import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
-import { lastingUri, ORIGIN_CHARS_MAX } from '../../data/datasets/origin-uri.js';
-import { type FileSource, isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
-import { linkablePlace } from '../../data/file-sources/linked-files.js';
+import { getStorableUri, ORIGIN_URI_CHARS_MAX } from '../../data/datasets/origin-uri.js';
+import { type FileSource, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { sourceErrors } from '../../remote/errors.js';
-import { hostOf, refusalOf } from '../../remote/reach.js';
-import { contactedUrl } from '../../remote/zip-member.js';
-import type { FetchItem, FetchPlace, UploadSource } from '../job.js';
-import type { PlannedItem, PlannedPlace, PlannedSource } from './planned-item.js';
+import { checkDownloadHost, getBareHostname } from '../../remote/allowed-hosts.js';
+import { fileSourceErrors } from '../../remote/errors.js';
+import { resolveDownloadUrl } from '../../remote/zip-member.js';
+import type { UploadItemTarget, UploadJobItem, UploadSource } from '../job.js';
+import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from './planned-item.js';
 
 export interface UploadPlanDeps {
   datatypes: Pick<Datatypes, 'get'>;
@@ -31,23 +31,23 @@ export interface UploadRequest {
  */
 export async function resolveUpload(
   { datatypes, options, identity }: UploadPlanDeps,
-  planned: readonly PlannedItem[],
+  planned: readonly PlannedUploadItem[],
   request: UploadRequest,
-): Promise<FetchItem[]> {
-  const items: FetchItem[] = [];
+): Promise<UploadJobItem[]> {
+  const items: UploadJobItem[] = [];
   // Every item is checked before any file is claimed.
   const extensions = planned.map(({ extension }) => knownExtension(datatypes, extension));
   for (const { source, extra = [] } of planned) {
     for (const one of [source, ...extra.map((file) => file.source)]) {
-      refusePrivate(one, options['uploads.privateHosts']);
-      if (one.kind !== 'url' || !isSourceUri(one.url)) continue;
+      rejectPrivateUploadUrl(one, options['uploads.privateHosts']);
+      if (one.kind !== 'url' || !isFileSourceUri(one.url)) continue;
       request.requireFileSourceAccess();
-      sourcePlace(options['uploads.fileSources'], one.url);
+      parseFileSourceUri(options['uploads.fileSources'], one.url);
     }
   }
   const isDeferred = planned.map(shouldDefer);
   const isLinked = planned.map((one, index) => !isDeferred[index] && shouldLink(options['uploads.fileSources'], one));
-  const resolved = async (source: PlannedSource): Promise<{ source: UploadSource; name?: string }> => {
+  const resolved = async (source: PlannedUploadSource): Promise<{ source: UploadSource; name?: string }> => {
     if (source.kind !== 'upload') return { source };
     const file = await request.claimFile(source.index);
     return { source: { kind: 'file', path: file.path }, name: file.name };
@@ -56,7 +56,7 @@ export async function resolveUpload(
     const { extra = [], place, folders: _folders, link: _link, isDeferred: _isDeferred, ...item } = one;
     const { source, name: own = '' } = await resolved(item.source);
     const name = item.name || own;
-    const more: NonNullable<FetchItem['extra']> = [];
+    const more: NonNullable<UploadJobItem['extra']> = [];
     for (const one of extra) more.push({ ...one, source: (await resolved(one.source)).source });
     items.push({
       ...item,
@@ -78,13 +78,13 @@ export async function resolveUpload(
  * Whether the download is deferred until the data is needed. Only a URL can be deferred.
  * @throws `uploads/bad-request` if the item could not be fetched later.
  */
-function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedItem): boolean {
+function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedUploadItem): boolean {
   if (!isDeferred || source.kind !== 'url') return false;
   const refuse = (reason: string) => uploadErrors('bad-request', { reason });
   if (archive || extra.length > 0) throw refuse('an archive or a dataset with extra files cannot be deferred');
-  if (source.headers || source.form || lastingUri(source.url) === undefined) {
+  if (source.headers || source.form || getStorableUri(source.url) === undefined) {
     throw refuse(
-      `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${ORIGIN_CHARS_MAX} characters`,
+      `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${ORIGIN_URI_CHARS_MAX} characters`,
     );
   }
   return true;
@@ -94,22 +94,28 @@ function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedItem): 
  * Whether the file is linked instead of copied. The request decides, or else the file source's setting.
  * @throws `file-sources/not-linked` unless the item is a single file in a folder of this server.
  */
-function shouldLink(sources: readonly FileSource[], { source, link, archive, extra = [], name }: PlannedItem): boolean {
+function shouldLink(
+  sources: readonly FileSource[],
+  { source, link, archive, extra = [], name }: PlannedUploadItem,
+): boolean {
   if (link === false) return false;
-  const uri = source.kind === 'url' && isSourceUri(source.url) ? source.url : undefined;
+  const uri = source.kind === 'url' && isFileSourceUri(source.url) ? source.url : undefined;
   const isWhole = archive === undefined && extra.length === 0;
   if (link === undefined) {
-    const place = uri === undefined ? undefined : sourcePlace(sources, uri).source;
+    const place = uri === undefined ? undefined : parseFileSourceUri(sources, uri).source;
     return isWhole && place !== undefined && 'folder' in place && (place.linked ?? false);
   }
-  const refuse = (reason: string) => sourceErrors('not-linked', { uri: uri ?? (name || 'The file'), reason });
+  const refuse = (reason: string) => fileSourceErrors('not-linked', { uri: uri ?? (name || 'The file'), reason });
   if (uri === undefined) throw refuse('it is not in a file source folder on this server');
   if (!isWhole) throw refuse('archive contents and datasets with extra files must be copied');
-  linkablePlace(sources, uri);
+  parseLinkableUri(sources, uri);
   return true;
 }
 
-function placeOf({ around, isNamed, inLibrary: _inLibrary, ...place }: PlannedPlace, name: string): FetchPlace {
+function placeOf(
+  { around, isNamed, inLibrary: _inLibrary, ...place }: PlannedUploadTarget,
+  name: string,
+): UploadItemTarget {
   return { ...place, identifiers: isNamed ? [...around, name] : around };
 }
 
@@ -117,10 +123,10 @@ function placeOf({ around, isNamed, inLibrary: _inLibrary, ...place }: PlannedPl
  * Checks a collection's structure before its files arrive.
  * @throws `datasets/bad-collection`
  */
-export function checkShape(collection: string, type: string, items: readonly FetchItem[]): void {
+export function checkUploadCollectionShape(collection: string, type: string, items: readonly UploadJobItem[]): void {
   const members = items.filter(({ place }) => place?.collection === collection);
   if (members.some(({ archive }) => archive !== undefined)) return;
-  const mismatch = misfitOf(
+  const mismatch = findCollectionTypeMismatch(
     type,
     members.map(({ place }) => place?.identifiers ?? []),
   );
@@ -142,13 +148,13 @@ function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): s
  * Rejects a private address before the job is created, if that needs no DNS lookup.
  * @throws `uploads/by-url`
  */
-export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
-  const url = source.kind === 'url' ? contactedUrl(source.url) : undefined;
+export function rejectPrivateUploadUrl(source: PlannedUploadSource, privateHosts: readonly string[]): void {
+  const url = source.kind === 'url' ? resolveDownloadUrl(source.url) : undefined;
   if (url === undefined) return;
-  const host = hostOf(url);
+  const host = getBareHostname(url);
   const isLocal = /^localhost$|\.localhost$/i.test(host);
   if (!isLocal && !/^[\d.]+$|:/.test(host)) return;
-  const reason = refusalOf(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
+  const reason = checkDownloadHost(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
   if (reason !== undefined)
     throw uploadErrors('by-url', {
       url: shortenUrl(source.kind === 'url' ? source.url : ''),

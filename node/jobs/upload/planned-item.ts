@@ -1,26 +1,26 @@
 /** An upload as a request describes it, before its files are claimed and its options are checked. */
 
-import type { Remote } from '../../remote/download.js';
-import type { ExtraFile, FetchItem } from '../job.js';
+import type { RemoteFileRequest } from '../../remote/download.js';
+import type { ExtraFile, UploadJobItem } from '../job.js';
 
-export type PlannedSource =
+export type PlannedUploadSource =
   | { kind: 'upload'; index: number }
   | { kind: 'text'; text: string | Uint8Array }
-  | ({ kind: 'url' } & Remote);
+  | ({ kind: 'url' } & RemoteFileRequest);
 
-export type PlannedItem = Omit<FetchItem, 'source' | 'name' | 'extra' | 'place' | 'history' | 'link'> & {
+export type PlannedUploadItem = Omit<UploadJobItem, 'source' | 'name' | 'extra' | 'place' | 'history' | 'link'> & {
   /** The dataset's name. If empty, the file's name is used. */
   name: string;
-  source: PlannedSource;
-  extra?: ExtraFile<PlannedSource>[];
-  place?: PlannedPlace | undefined;
+  source: PlannedUploadSource;
+  extra?: ExtraFile<PlannedUploadSource>[];
+  place?: PlannedUploadTarget | undefined;
   /** Whether the file is linked instead of copied. If undefined, the file source decides. */
   link?: boolean | undefined;
   /** For a library upload: the item's folder path, relative to the target folder. */
   folders?: string[];
 };
 
-export interface PlannedPlace {
+export interface PlannedUploadTarget {
   collection?: string;
   /** Whether the item goes into a library, where the enclosing lists become folders. */
   inLibrary?: boolean;

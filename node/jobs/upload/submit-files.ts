@@ -2,13 +2,13 @@
 
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
-import type { FetchSubmission, JobService, SubmittedJob } from '../job.js';
+import type { JobService, SubmittedJob, UploadJobSubmission } from '../job.js';
 
 /** Empties `files` once the job may own them. After a failure, the caller releases the files that remain. */
 export async function submitWithFiles(
   jobs: Pick<JobService, 'submitFetch'>,
   account: string,
-  submission: FetchSubmission,
+  submission: UploadJobSubmission,
   files: Map<string, UploadedFile>,
 ): Promise<SubmittedJob> {
   const submitted = await jobs.submitFetch(account, submission).catch((error: unknown) => {

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { Transform, type TransformCallback } from 'node:stream';
-import { wholeCharacters } from '../../formats/datatypes/text-encoding.js';
+import { getCompleteUtf8Length } from '../../formats/datatypes/text-encoding.js';
 
 const LF = 0x0a;
 const CR = 0x0d;
@@ -30,7 +30,7 @@ export async function scanText(file: string, from: number, to: number): Promise<
       last = chunk[chunk.length - 1] as number;
       if (notUtf8InLine !== undefined) continue;
       const bytes = rest.length > 0 ? Buffer.concat([rest, chunk]) : chunk;
-      const whole = bytes.subarray(0, wholeCharacters(bytes));
+      const whole = bytes.subarray(0, getCompleteUtf8Length(bytes));
       rest = Buffer.from(bytes.subarray(whole.length));
       if (isUtf8(whole)) line += linesIn(whole);
       else notUtf8InLine = line + linesIn(whole.subarray(0, firstInvalidLineStart(whole)));
@@ -43,7 +43,7 @@ export async function scanText(file: string, from: number, to: number): Promise<
 }
 
 /** Retains the tail of a streamed text, and records whether it contains carriage returns. */
-export class TextEnd {
+export class TextTailBuffer {
   hasReturns = false;
   private tail = Buffer.alloc(0);
 
@@ -85,7 +85,7 @@ function firstInvalidLineStart(bytes: Buffer): number {
 }
 
 /** Stream that optionally converts line endings to LF, and runs of blanks to single tabs. */
-export class TextLines extends Transform {
+export class LineNormalizer extends Transform {
   private afterCr = false;
   private inBlank = false;
   private last = 0x0a;

@@ -5,26 +5,26 @@
 import { rm } from 'node:fs/promises';
 import { Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { type Packing, unpack } from '../../formats/archives/unpack.js';
-import { unzipFirst, zipContent } from '../../formats/archives/zip.js';
+import { decompressFile, type StreamCompression } from '../../formats/archives/decompress.js';
+import { readFirstZipFile, summarizeZip } from '../../formats/archives/zip.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { unpackedType } from '../../formats/datatypes/inspect.js';
-import { compressionOf, readPrefix } from '../../formats/datatypes/prefix.js';
-import { staysPacked } from '../../formats/datatypes/sniffing/sniff-sample.js';
-import { isUndecided } from '../outputs/collect.js';
-import { type RoomOptions, writeInRoom } from '../room.js';
-import type { RunFetch } from '../run-spec.js';
-import { isTextType } from './upload-claims.js';
+import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
+import { detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
+import { isKeptCompressed } from '../../formats/datatypes/sniffing/sniff-sample.js';
+import { type SpaceCheckOptions, writeWithSpaceCheck } from '../disk-space.js';
+import { isAutoDetectExtension } from '../outputs/collect.js';
+import type { UploadRunItem } from '../run-spec.js';
+import { isTextType } from './datatype-check.js';
 
-export interface Unpacked {
+export interface DecompressedUpload {
   /** Path of the file that becomes the dataset: the upload itself, or a temporary file next to the output. */
   file: string;
   /** The file's compression format, if it is deliberately left compressed. */
-  packing: Packing | undefined;
+  packing: StreamCompression | undefined;
   notes: string[];
 }
 
-export interface FetchOptions extends RoomOptions {
+export interface UploadSizeOptions extends SpaceCheckOptions {
   /** Maximum size of one file after decompression. */
   bytesMax: number;
 }
@@ -57,18 +57,18 @@ const OPEN_DOCUMENT = /^application\/vnd\.oasis\.opendocument\.(spreadsheet|text
 
 /**
  * Decompresses an upload where appropriate.
- * @throws `PackedDataError`, or a user-facing `Error` for a rejected file
+ * @throws `UnreadableArchiveError`, or a user-facing `Error` for a rejected file
  */
 export async function unpackUpload(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
-  options: FetchOptions,
-): Promise<Unpacked> {
+  item: UploadRunItem,
+  options: UploadSizeOptions,
+): Promise<DecompressedUpload> {
   const notes: string[] = [];
   let file = item.source;
   for (let layer = 0; layer < LAYERS_MAX; layer++) {
     const head = (await readPrefix(file, HEAD_BYTES)).bytes;
-    const packing = compressionOf(head);
+    const packing = detectCompression(head);
     const content = isZip(head)
       ? await fromZip(deps, item, file, notes)
       : packing === 'gzip' || packing === 'bzip2'
@@ -94,45 +94,45 @@ export async function removeUnpacked(output: string): Promise<void> {
 
 async function fromCompressed(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
+  item: UploadRunItem,
   file: string,
-  packing: Packing,
+  packing: StreamCompression,
   notes: string[],
 ): Promise<AsyncIterable<Buffer> | 'kept'> {
   const { extension } = item.output;
   // A text datatype always requires decompression, regardless of `autoDecompress`.
   let isWanted = isTextType(deps, extension) || (item.autoDecompress && extension === 'data');
-  if (isUndecided(extension) && item.autoDecompress) {
-    isWanted = !staysPacked(await deps.datatypes.sniff(file));
+  if (isAutoDetectExtension(extension) && item.autoDecompress) {
+    isWanted = !isKeptCompressed(await deps.datatypes.sniff(file));
   }
   if (!isWanted) return 'kept';
   notes.push('The file was decompressed.');
-  return unpack(file, packing);
+  return decompressFile(file, packing);
 }
 
 async function fromZip(
   deps: { datatypes: Datatypes },
-  item: RunFetch,
+  item: UploadRunItem,
   file: string,
   notes: string[],
 ): Promise<AsyncIterable<Buffer> | 'kept'> {
   const { extension } = item.output;
   // Look through the compression suffix, because a zip archive may contain a gzipped text file such as FASTQ.
-  const isText = isTextType(deps, unpackedType(extension));
-  const { count, first, mimetype = '' } = await zipContent(file);
+  const isText = isTextType(deps, stripCompressionSuffix(extension));
+  const { count, first, mimetype = '' } = await summarizeZip(file);
   const found = await deps.datatypes.sniff(file);
   const document = DOCUMENTS[found] ?? OPEN_DOCUMENTS[OPEN_DOCUMENT.exec(mimetype)?.[1] ?? ''];
   if (document !== undefined) {
     if (isText) throw new Error(`${item.name} is ${document.is}, not ${extension}. ${document.mend}`);
-    if (isUndecided(extension))
+    if (isAutoDetectExtension(extension))
       notes.push(`This file is ${document.is}, which tools for tables and text cannot read. ${document.mend}`);
     return 'kept';
   }
-  const isWanted = isText || (isUndecided(extension) && item.autoDecompress && found === 'zip');
+  const isWanted = isText || (isAutoDetectExtension(extension) && item.autoDecompress && found === 'zip');
   if (!isWanted) return 'kept';
   if (count === 1) {
     notes.push(`${first} was unpacked from a zip archive.`);
-    return unzipFirst(file);
+    return readFirstZipFile(file);
   }
   const what = count === 0 ? 'an empty zip archive' : `a zip archive of ${count} files`;
   if (isText) throw new Error(`${item.name} is ${what}, not ${extension}. Unpack it and upload the files in it.`);
@@ -141,7 +141,7 @@ async function fromZip(
 }
 
 /** Warns if an uncompressed file has a compressed datatype. Many programs accept that; others fail with gzip errors. */
-function misnamedNotes({ output: { extension } }: RunFetch): string[] {
+function misnamedNotes({ output: { extension } }: UploadRunItem): string[] {
   return /.\.(?:gz|bz2)$/.test(extension)
     ? [
         `The file is not compressed, although its datatype (${extension}) is a compressed format. It was stored unchanged.`,
@@ -151,14 +151,14 @@ function misnamedNotes({ output: { extension } }: RunFetch): string[] {
 
 function archiveNotes(
   deps: { datatypes: Datatypes },
-  { name, output: { extension } }: RunFetch,
+  { name, output: { extension } }: UploadRunItem,
   head: Buffer,
 ): string[] {
   const archive = ARCHIVES.find(([, offset, mark]) => head.toString('latin1', offset, offset + mark.length) === mark);
   if (archive === undefined) return [];
   if (isTextType(deps, extension))
     throw new Error(`${name} is ${archive[0]}, not ${extension}. Extract it and upload its contents.`);
-  return isUndecided(extension)
+  return isAutoDetectExtension(extension)
     ? [`This file is ${archive[0]} and was not extracted. To use its contents, extract them and upload them.`]
     : [];
 }
@@ -167,7 +167,7 @@ function isZip(head: Buffer): boolean {
   return ['PK\u0003\u0004', 'PK\u0005\u0006'].includes(head.toString('latin1', 0, 4));
 }
 
-async function write(content: AsyncIterable<Buffer>, target: string, options: FetchOptions): Promise<void> {
+async function write(content: AsyncIterable<Buffer>, target: string, options: UploadSizeOptions): Promise<void> {
   const { bytesMax, signal } = options;
   let bytes = 0;
   const limiter = new Transform({
@@ -177,5 +177,5 @@ async function write(content: AsyncIterable<Buffer>, target: string, options: Fe
       else done(null, chunk);
     },
   });
-  await pipeline(content, limiter, (bounded) => writeInRoom(bounded, target, options), { signal });
+  await pipeline(content, limiter, (bounded) => writeWithSpaceCheck(bounded, target, options), { signal });
 }

@@ -4,29 +4,34 @@
  * 1. Notify the coordinator.
  * 2. Hand over the accounts of active users.
  * 3. Flush logs and files to peers, while briefly waiting for those users' jobs, which otherwise outlive the node.
- * All steps must fit in `LEAVING_MS`, because a supervisor is waiting. Remaining data stays on this disk and is
+ * All steps must fit in `TEMPORARY_SHUTDOWN_MS_MAX`, because a supervisor is waiting. Remaining data stays on this disk and is
  * reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data and
  * stops.
  */
 
-import { AWAY_HAND_OVER_MS } from '../../../protocol/calls/handover.js';
+import { ABSENCE_HANDOVER_TIMEOUT_MS } from '../../../protocol/calls/handover.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { startDeadline, waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { DrainGate } from '../drain/gate.js';
-import type { LeavingJobs } from '../drain/uploads.js';
-import { type HandOverDeps, handOver, type NewHome, stay } from '../homes/hand-over.js';
+import type { DrainJobControl } from '../drain/uploads.js';
+import {
+  type AccountHandoverDeps,
+  type AssignedHomeNode,
+  handOverAccount,
+  reopenAfterFailedHandover,
+} from '../homes/hand-over.js';
 
-export interface OnlyHere {
+export interface UnreplicatedCounts {
   changes: number;
   objects: number;
   bytes: number;
 }
 
 /** Counts of everything that exists only on this node: changes, files, uploads and job outcomes. */
-export interface LeftHere extends OnlyHere {
+export interface UnreplicatedWorkCounts extends UnreplicatedCounts {
   /** Number of uploads that a job has accepted but not yet turned into datasets. */
   uploads: number;
   /** Number of uploads, finished or not, that no job has used yet. */
@@ -35,43 +40,43 @@ export interface LeftHere extends OnlyHere {
   outcomes: number;
 }
 
-export function leftHere(deps: {
-  onlyHere: () => OnlyHere;
-  jobs: Pick<LeavingJobs, 'uploadsLeft' | 'undelivered'>;
+export function countUnreplicatedWork(deps: {
+  onlyHere: () => UnreplicatedCounts;
+  jobs: Pick<DrainJobControl, 'uploadsLeft' | 'undelivered'>;
   uploads: { readonly unused: number };
-}): LeftHere {
+}): UnreplicatedWorkCounts {
   const { onlyHere, jobs, uploads } = deps;
   return { ...onlyHere(), uploads: jobs.uploadsLeft, unusedUploads: uploads.unused, outcomes: jobs.undelivered };
 }
 
-export interface AbsenceDeps extends HandOverDeps {
-  uploads: HandOverDeps['uploads'] & { readonly unused: number };
+export interface TemporaryShutdownDeps extends AccountHandoverDeps {
+  uploads: AccountHandoverDeps['uploads'] & { readonly unused: number };
   coordinator: {
     /**
      * Announces the absence to the coordinator. Returns when this node is expected back, in ms since the Unix epoch.
      */
     away(forMs: number, signal: AbortSignal): Promise<number>;
-    rehome(account: string, signal: AbortSignal): Promise<NewHome>;
+    rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
   };
   /** The leases of all accounts that this node serves, including failed-over accounts. */
-  guests: HandOverDeps['leases'];
+  guests: AccountHandoverDeps['leases'];
   /** Returns the accounts of active users, most recently active first. */
   atWork: () => string[];
   gate: Pick<DrainGate, 'close'>;
-  jobs: Omit<LeavingJobs, 'running' | 'resumeTaking' | 'abandon'> & {
+  jobs: Omit<DrainJobControl, 'running' | 'resumeTaking' | 'abandon'> & {
     running(): { account: string; job: string; isUpload: boolean }[];
   };
-  onlyHere: () => OnlyHere;
+  onlyHere: () => UnreplicatedCounts;
   /** Lifts `replication.paused` until the next start. */
   endPause: () => void;
   /** Flushes data to peers, and waits until they have all of it or cannot accept more. */
-  bringAway: (waitMs: number, onLeft: (left: OnlyHere) => void, signal: AbortSignal) => Promise<unknown>;
+  bringAway: (waitMs: number, onLeft: (left: UnreplicatedCounts) => void, signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
   logger: Logger;
 }
 
 /** The result of `galaxy-node away`. None of its values counts as a failure. */
-export interface AwayEnd {
+export interface TemporaryShutdownResult {
   /** When the network expects this node back. Undefined if the coordinator could not be notified. */
   until: number | undefined;
   /** The reason why the coordinator could not be notified of the absence. */
@@ -86,10 +91,10 @@ export interface AwayEnd {
    */
   runs: { elsewhere: number; here: number };
   /** Counts of the data that still exists only on this node's disk. */
-  waiting: LeftHere;
+  waiting: UnreplicatedWorkCounts;
 }
 
-export interface AwayProgress extends Record<string, unknown> {
+export interface TemporaryShutdownProgress extends Record<string, unknown> {
   step: 'tell' | 'accounts' | 'data';
   say: string;
   objectsLeft?: number;
@@ -103,7 +108,7 @@ interface Deadlines {
 }
 
 /** Time limit of `galaxy-node away`, chosen so that the process exits within two minutes, including the shutdown. */
-export const LEAVING_MS = 90_000;
+export const TEMPORARY_SHUTDOWN_MS_MAX = 90_000;
 const NOTIFY_TIMEOUT_MS = 5000;
 const CONCURRENT_HANDOVERS_MAX = 8;
 /** How long to wait for nearly finished jobs, so that their outcomes are reported before the node stops. */
@@ -115,21 +120,21 @@ const JOB_WAIT_MS = 10_000;
 const LINGER_MS = 5000;
 const POLL_MS = 100;
 
-export class Absence {
-  private going: Promise<AwayEnd> | undefined;
+export class TemporaryShutdown {
+  private going: Promise<TemporaryShutdownResult> | undefined;
   private readonly controller = new AbortController();
   /** Whether the handover succeeded, for each account for which one was attempted. */
   private readonly handoverResults = new Map<string, boolean>();
   private lingerUntilMs = 0;
 
-  constructor(private readonly deps: AbsenceDeps) {}
+  constructor(private readonly deps: TemporaryShutdownDeps) {}
 
   get isGoing(): boolean {
     return this.going !== undefined;
   }
 
   /** Starts the temporary shutdown, or joins the one in progress. Rejects only if `stop` is called. */
-  go(forMs: number, report: (progress: AwayProgress) => void): Promise<AwayEnd> {
+  go(forMs: number, report: (progress: TemporaryShutdownProgress) => void): Promise<TemporaryShutdownResult> {
     this.going ??= this.leave(forMs, report);
     return this.going;
   }
@@ -139,10 +144,13 @@ export class Absence {
     await this.going?.catch(() => {});
   }
 
-  private async leave(forMs: number, report: (progress: AwayProgress) => void): Promise<AwayEnd> {
+  private async leave(
+    forMs: number,
+    report: (progress: TemporaryShutdownProgress) => void,
+  ): Promise<TemporaryShutdownResult> {
     const { gate, jobs, clock, logger } = this.deps;
     const { signal } = this.controller;
-    const endMs = clock.monotonic() + LEAVING_MS;
+    const endMs = clock.monotonic() + TEMPORARY_SHUTDOWN_MS_MAX;
     report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
     gate.close();
     this.deps.endPause();
@@ -150,7 +158,7 @@ export class Absence {
     const announcement = await this.notifyCoordinator(forMs, signal);
     // An account that is not handed over by this deadline gets a new home at its user's next request.
     const handoverDeadline =
-      announcement.until === undefined ? undefined : startDeadline(clock, AWAY_HAND_OVER_MS, signal);
+      announcement.until === undefined ? undefined : startDeadline(clock, ABSENCE_HANDOVER_TIMEOUT_MS, signal);
     try {
       if (handoverDeadline) {
         report({ step: 'accounts', say: 'handing over the accounts of active users to other nodes' });
@@ -165,18 +173,21 @@ export class Absence {
     } finally {
       handoverDeadline?.cancel();
     }
-    const end: AwayEnd = {
+    const end: TemporaryShutdownResult = {
       ...announcement,
       moved: this.moved,
       stayed: this.handoverResults.size - this.moved,
       runs: { elsewhere: this.foreignRuns().length, here: this.ownRuns().length },
-      waiting: leftHere(this.deps),
+      waiting: countUnreplicatedWork(this.deps),
     };
     logger.info({ ...end }, 'node is going offline temporarily');
     return end;
   }
 
-  private async notifyCoordinator(forMs: number, signal: AbortSignal): Promise<Pick<AwayEnd, 'until' | 'problem'>> {
+  private async notifyCoordinator(
+    forMs: number,
+    signal: AbortSignal,
+  ): Promise<Pick<TemporaryShutdownResult, 'until' | 'problem'>> {
     const { clock, coordinator, logger } = this.deps;
     try {
       const until = await within(clock, NOTIFY_TIMEOUT_MS, signal, (limit) => coordinator.away(forMs, limit));
@@ -193,12 +204,12 @@ export class Absence {
     return [...this.handoverResults.values()].filter(Boolean).length;
   }
 
-  private async flushAll(times: Deadlines, report: (progress: AwayProgress) => void): Promise<void> {
+  private async flushAll(times: Deadlines, report: (progress: TemporaryShutdownProgress) => void): Promise<void> {
     const { clock, bringAway } = this.deps;
     const { signal } = this.controller;
     const say = 'replicating data that exists only on this node';
     report({ step: 'data', say });
-    const onLeft = ({ changes, objects, bytes }: OnlyHere) =>
+    const onLeft = ({ changes, objects, bytes }: UnreplicatedCounts) =>
       report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
     const flush = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft, signal);
     await Promise.all([this.waitForJobs(times, signal), flush()]);
@@ -227,7 +238,7 @@ export class Absence {
 
   private async handOverAll(signal: AbortSignal): Promise<void> {
     const { atWork, leases, clock } = this.deps;
-    const semaphore = new Limit(CONCURRENT_HANDOVERS_MAX);
+    const semaphore = new Semaphore(CONCURRENT_HANDOVERS_MAX);
     // Skip accounts with epoch 0: they exist only on this node and are not in the directory.
     const accounts = atWork().filter(
       (account) => !this.handoverResults.has(account) && (leases.current(account)?.epoch ?? 0) > 0,
@@ -244,11 +255,16 @@ export class Absence {
     const { coordinator, logger } = this.deps;
     if (signal.aborted) return false;
     try {
-      const { home, name, epoch } = await handOver(this.deps, account, (id, at) => coordinator.rehome(id, at), signal);
+      const { home, name, epoch } = await handOverAccount(
+        this.deps,
+        account,
+        (id, at) => coordinator.rehome(id, at),
+        signal,
+      );
       logger.info({ account, home, name, epoch }, 'moved an account to another node temporarily');
       return true;
     } catch (error) {
-      stay(this.deps, account);
+      reopenAfterFailedHandover(this.deps, account);
       if (!this.controller.signal.aborted)
         logger.warn({ account, reason: describeError(error) }, 'failed to hand over an account');
       return false;

@@ -1,20 +1,27 @@
 /** The control commands `away` and `can-stop`. Each responds with readable text and with structured values. */
 import { z } from 'zod';
-import { AWAY_MAX_MS } from '../../../protocol/calls/handover.js';
+import { NODE_ABSENCE_MS_MAX } from '../../../protocol/calls/handover.js';
 import type { ControlHandler } from '../../../protocol/runtime/control.js';
-import { counted, inBytes, inDate, inTime } from '../../../protocol/runtime/text/amounts.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import type { DrainState } from '../drain/drain.js';
-import { limitsText } from '../drain/estimate.js';
-import type { Leaving } from '../drain/leaving.js';
+import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainPlan } from '../drain/plan.js';
-import { type Absence, type AwayEnd, LEAVING_MS, type LeftHere, leftHere, type OnlyHere } from './absence.js';
-import { awayErrors } from './errors.js';
+import type { DrainProcedure } from '../drain/procedure.js';
+import {
+  countUnreplicatedWork,
+  TEMPORARY_SHUTDOWN_MS_MAX,
+  type TemporaryShutdown,
+  type TemporaryShutdownResult,
+  type UnreplicatedCounts,
+  type UnreplicatedWorkCounts,
+} from './absence.js';
+import { temporaryShutdownErrors } from './errors.js';
 
-const argumentsSchema = z.object({ forMs: z.number().int().positive().max(AWAY_MAX_MS).optional() });
+const argumentsSchema = z.object({ forMs: z.number().int().positive().max(NODE_ABSENCE_MS_MAX).optional() });
 
 export interface AwayCommandDeps {
-  absence: () => Absence | undefined;
+  absence: () => TemporaryShutdown | undefined;
   drainState: () => DrainState;
   /** The default duration of the absence, used when the operator gives none. */
   usualMs: number;
@@ -25,49 +32,58 @@ export interface AwayCommandDeps {
 export function awayCommand(deps: AwayCommandDeps): ControlHandler {
   const { absence, drainState, end } = deps;
   return async (args, progress) => {
-    const { data, problem } = check(argumentsSchema, args);
-    if (problem !== undefined) throw awayErrors('bad-arguments', { reason: sentenceOf(problem) });
-    if (drainState() !== 'serving') throw awayErrors('draining');
+    const { data, problem } = validateWithSchema(argumentsSchema, args);
+    if (problem !== undefined) throw temporaryShutdownErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
+    if (drainState() !== 'serving') throw temporaryShutdownErrors('draining');
     const ended = await absence()?.go(data.forMs ?? deps.usualMs, progress);
     end();
     if (ended === undefined)
       return { text: ['This node is not in a network. It is stopping, and its data stays on its disk.'] };
-    return { text: awayText(ended), ...ended };
+    return { text: formatTemporaryShutdownResult(ended), ...ended };
   };
 }
 
-export function awayText({ until, problem, moved, stayed, runs, waiting }: AwayEnd): string[] {
+export function formatTemporaryShutdownResult({
+  until,
+  problem,
+  moved,
+  stayed,
+  runs,
+  waiting,
+}: TemporaryShutdownResult): string[] {
   const lines: string[] = [];
-  if (moved > 0) lines.push(`Moved ${counted(moved, 'active user')} to other nodes.`);
+  if (moved > 0) lines.push(`Moved ${pluralise(moved, 'active user')} to other nodes.`);
   if (stayed > 0)
-    lines.push(`Could not move ${counted(stayed, 'active account')} yet. The network will look for another home node.`);
+    lines.push(
+      `Could not move ${pluralise(stayed, 'active account')} yet. The network will look for another home node.`,
+    );
   if (runs.elsewhere + runs.here > 0) lines.push(describeRunningJobs(runs.elsewhere + runs.here));
-  const left = leftText(waiting);
+  const left = describeUnreplicatedWork(waiting);
   lines.push(
     left === ''
       ? 'All data on this node has a copy elsewhere in the network.'
       : `Stored only on this node until it is back: ${left}. Keep the data folder.`,
     until === undefined
       ? `The node is stopping. The network could not be notified that it will return: ${problem}`
-      : `The node is stopping. It is expected back by ${inDate(until)}; start it before then.`,
+      : `The node is stopping. It is expected back by ${formatUtcDateTime(until)}; start it before then.`,
   );
   return lines;
 }
 
 export interface CanStopDeps {
-  absence: () => Absence | undefined;
-  leaving: () => Leaving | undefined;
+  absence: () => TemporaryShutdown | undefined;
+  leaving: () => DrainProcedure | undefined;
   drainState: () => DrainState;
-  onlyHere: () => OnlyHere;
+  onlyHere: () => UnreplicatedCounts;
   jobs: { counts(): { queued: number; running: number }; readonly uploadsLeft: number; readonly undelivered: number };
   uploads: { readonly unused: number };
 }
 
-export interface StopReport extends Record<string, unknown> {
+export interface CanStopReport extends Record<string, unknown> {
   /** Whether the machine can be switched off now without making any data unavailable to the network. */
   may: boolean;
   state: DrainState | 'away' | 'alone';
-  onlyHere: LeftHere;
+  onlyHere: UnreplicatedWorkCounts;
   jobs: { queued: number; running: number };
   /** Estimated duration of `galaxy-node away` (and of a drain, in `drainMs`); null if unknown. */
   awayMs: number | null;
@@ -77,10 +93,10 @@ export interface StopReport extends Record<string, unknown> {
 }
 
 export function canStopCommand(deps: CanStopDeps): ControlHandler {
-  return async (_args, _progress, signal): Promise<StopReport> => {
+  return async (_args, _progress, signal): Promise<CanStopReport> => {
     const { queued, running } = deps.jobs.counts();
     const leaving = deps.leaving();
-    const onlyHere = leftHere(deps);
+    const onlyHere = countUnreplicatedWork(deps);
     const jobs = { queued, running };
     if (leaving === undefined) {
       const text = [
@@ -92,7 +108,7 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
     const drain = deps.drainState();
     const state = drain === 'serving' && deps.absence()?.isGoing ? 'away' : drain;
     const plan = await leaving.plan(undefined, signal);
-    const may = leftText(onlyHere) === '';
+    const may = describeUnreplicatedWork(onlyHere) === '';
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return { ...report, ...rest, text: canStopText(report, plan) };
@@ -102,66 +118,66 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
 /** Minimum estimate for `galaxy-node away`: the time to notify the coordinator and hand over active users. */
 const AWAY_ESTIMATE_MS_MIN = 5000;
 
-function awayMs({ bytes }: OnlyHere, { bytesPerSecond, copies }: DrainPlan): number | null {
+function awayMs({ bytes }: UnreplicatedCounts, { bytesPerSecond, copies }: DrainPlan): number | null {
   if (bytes === 0) return AWAY_ESTIMATE_MS_MIN;
   // All copies of a new file are sent in parallel and share the bandwidth.
   return bytesPerSecond
-    ? Math.min(LEAVING_MS, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
+    ? Math.min(TEMPORARY_SHUTDOWN_MS_MAX, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
     : null;
 }
 
 function canStopText(
-  { may, state, onlyHere, jobs, awayMs: away }: Pick<StopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
+  { may, state, onlyHere, jobs, awayMs: away }: Pick<CanStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
   plan: DrainPlan,
 ): string[] {
   const lines = [
     may
       ? 'Yes: all data that users created on this node has a copy elsewhere in the network.'
-      : `Not yet. Only this node has ${leftText(onlyHere)}.`,
+      : `Not yet. Only this node has ${describeUnreplicatedWork(onlyHere)}.`,
   ];
   if (plan.unknown.blobs > 0) {
     lines.push(
-      `This node holds ${counted(plan.unknown.blobs, 'copy', 'copies')} of other nodes' files (${inBytes(plan.unknown.bytes)}), and does not know whether other copies exist. A drain checks this.`,
+      `This node holds ${pluralise(plan.unknown.blobs, 'copy', 'copies')} of other nodes' files (${formatBytes(plan.unknown.bytes)}), and does not know whether other copies exist. A drain checks this.`,
     );
   }
   if (jobs.running > 0) lines.push(describeRunningJobs(jobs.running));
   if (state === 'draining') lines.push('A drain is in progress. Run `galaxy-node status` to see how far it is.');
   lines.push(
     away === null
-      ? `\`galaxy-node away\` takes ${inTime(LEAVING_MS)} at most. There is no estimate, because no transfer rate has been measured since startup.`
-      : `\`galaxy-node away\` takes about ${inTime(away)}${away < LEAVING_MS ? '' : ', which may be too short to replicate all data'}.`,
+      ? `\`galaxy-node away\` takes ${formatDuration(TEMPORARY_SHUTDOWN_MS_MAX)} at most. There is no estimate, because no transfer rate has been measured since startup.`
+      : `\`galaxy-node away\` takes about ${formatDuration(away)}${away < TEMPORARY_SHUTDOWN_MS_MAX ? '' : ', which may be too short to replicate all data'}.`,
     plan.possible
       ? `\`galaxy-node drain\` ${describeDrainTime(plan)}.`
       : `\`galaxy-node drain\` cannot complete at the moment: ${plan.reasons.join('; ')}.`,
   );
-  if (plan.possible && plan.estimate) lines.push(...limitsText(plan.estimate));
+  if (plan.possible && plan.estimate) lines.push(...describeReplicationLimits(plan.estimate));
   return lines;
 }
 
 function describeRunningJobs(jobs: number): string {
-  return `${counted(jobs, 'job')} will keep running while the node is stopped. If this machine is rebooted, jobs on it start again from the beginning.`;
+  return `${pluralise(jobs, 'job')} will keep running while the node is stopped. If this machine is rebooted, jobs on it start again from the beginning.`;
 }
 
 function describeDrainTime({ estimateMs, lacking, jobs }: DrainPlan): string {
   const and = jobs.running > 0 ? ', and it also waits for running jobs' : '';
-  if (estimateMs === null) return `has ${inBytes(lacking.bytes)} to copy (duration unknown)${and}`;
-  return `takes about ${inTime(Math.max(AWAY_ESTIMATE_MS_MIN, estimateMs))}${and}`;
+  if (estimateMs === null) return `has ${formatBytes(lacking.bytes)} to copy (duration unknown)${and}`;
+  return `takes about ${formatDuration(Math.max(AWAY_ESTIMATE_MS_MIN, estimateMs))}${and}`;
 }
 
 /** Describes the data that exists only on this node. Returns an empty string if there is none. */
-export function leftText(left: LeftHere): string {
+export function describeUnreplicatedWork(left: UnreplicatedWorkCounts): string {
   const { uploads, unusedUploads, outcomes } = left;
   const parts: string[] = [];
   if (left.changes + left.objects > 0) parts.push(describeUnreplicatedData(left));
-  if (uploads > 0) parts.push(`${counted(uploads, 'upload')} being processed`);
-  if (unusedUploads > 0) parts.push(`${counted(unusedUploads, 'upload')} not finished or not used yet`);
-  if (outcomes > 0) parts.push(`${counted(outcomes, 'job result')} not yet delivered to other nodes`);
+  if (uploads > 0) parts.push(`${pluralise(uploads, 'upload')} being processed`);
+  if (unusedUploads > 0) parts.push(`${pluralise(unusedUploads, 'upload')} not finished or not used yet`);
+  if (outcomes > 0) parts.push(`${pluralise(outcomes, 'job result')} not yet delivered to other nodes`);
   return parts.join(', ');
 }
 
-function describeUnreplicatedData({ changes, objects, bytes }: OnlyHere): string {
+function describeUnreplicatedData({ changes, objects, bytes }: UnreplicatedCounts): string {
   const parts: string[] = [];
-  if (changes > 0) parts.push(counted(changes, 'change'));
-  if (objects > 0) parts.push(`${counted(objects, 'file')}, ${inBytes(bytes)}`);
+  if (changes > 0) parts.push(pluralise(changes, 'change'));
+  if (objects > 0) parts.push(`${pluralise(objects, 'file')}, ${formatBytes(bytes)}`);
   return parts.join(' and ');
 }

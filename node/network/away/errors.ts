@@ -1,7 +1,7 @@
 /** The errors of `galaxy-node away`. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const awayErrors = defineErrors('away', {
+export const temporaryShutdownErrors = defineErrors('away', {
   draining: {
     kind: 'conflict',
     say: 'Cannot take this node offline temporarily, because a drain is in progress.',

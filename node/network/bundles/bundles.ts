@@ -3,23 +3,23 @@
  * `galaxy-node bundle` commands. If one bundle fails, the command still processes the others.
  */
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import type { AvailableBundle, BundlePeer, BundlePeers, Discovery } from './discovery.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeers } from './discovery.js';
 import { bundleErrors } from './errors.js';
-import type { HeldBundle } from './held.js';
-import type { BundleInstaller, InstallRequest, OnProgress } from './installer.js';
-import type { LocalTools } from './local-tools.js';
-import { isSelected, shortId } from './names.js';
-import { type PublisherDeps, publish, sizeOfDraft } from './publisher.js';
-import type { Subscription } from './selection.js';
-import { type Source, sourcesOf } from './sources.js';
-import type { SubscriptionStatus, Subscriptions } from './subscriptions.js';
+import type { LocalBundle } from './held.js';
+import type { BundleInstaller, BundleInstallRequest, BundleProgressListener } from './installer.js';
+import type { LocalToolboxAccess } from './local-tools.js';
+import { matchesBundleSelector, shortenBundleId } from './names.js';
+import { type BundlePublisherDeps, getBundleDraftSize, publishBundle } from './publisher.js';
+import type { BundleSubscription } from './selection.js';
+import { type BundleSource, listBundleSources } from './sources.js';
+import type { BundleSubscriber, SubscriptionStatus } from './subscriptions.js';
 
-export interface BundlesDeps extends PublisherDeps {
-  local: LocalTools;
+export interface BundleServiceDeps extends BundlePublisherDeps {
+  local: LocalToolboxAccess;
   installer: BundleInstaller;
-  discovery: Discovery;
-  subscriptions: Subscriptions;
+  discovery: BundleDiscovery;
+  subscriptions: BundleSubscriber;
   peers: Pick<BundlePeers, 'list'>;
   /** Returns the institutions of all members, including drained ones. */
   institutions(): string[];
@@ -65,36 +65,43 @@ export interface BundleListing {
   silent: string[];
 }
 
-export interface CommandContext {
-  onProgress: OnProgress;
+export interface BundleCommandContext {
+  onProgress: BundleProgressListener;
   signal: AbortSignal;
 }
 
-type InstallOptions = Pick<InstallRequest, 'allowCode' | 'allowShadowing' | 'programs'> & { from?: string | undefined };
+type InstallOptions = Pick<BundleInstallRequest, 'allowCode' | 'allowShadowing' | 'programs'> & {
+  from?: string | undefined;
+};
 
 const getInstitutionNames = (members: readonly BundlePeer[]) => [
   ...new Set(members.map(({ institution }) => institution)),
 ];
 
-export class Bundles {
+export class BundleService {
   /** Serialises publishing and removal, which change the same bundle records. */
-  private readonly recordsMutex = new Limit(1);
+  private readonly recordsMutex = new Semaphore(1);
 
-  constructor(private readonly deps: BundlesDeps) {}
+  constructor(private readonly deps: BundleServiceDeps) {}
 
   /**
    * Publishes the named tools and reference data, and offers them to the members.
    * @throws `bundle/no-source`
    */
-  async publish(names: readonly string[] | 'all', isDryRun: boolean, { onProgress, signal }: CommandContext) {
+  async publish(names: readonly string[] | 'all', isDryRun: boolean, { onProgress, signal }: BundleCommandContext) {
     const { discovery, peers } = this.deps;
-    const published: HeldBundle[] = [];
+    const published: LocalBundle[] = [];
     const results = await collectResults(await this.sources(names), signal, async (source) => {
       if (isDryRun) {
         const draft = await source.draft();
-        return { state: 'publishable', bytes: await sizeOfDraft(draft), files: [...draft.files.values()], notes: [] };
+        return {
+          state: 'publishable',
+          bytes: await getBundleDraftSize(draft),
+          files: [...draft.files.values()],
+          notes: [],
+        };
       }
-      const bundle = await this.recordsMutex.run(() => publish(this.deps, source, onProgress, signal));
+      const bundle = await this.recordsMutex.run(() => publishBundle(this.deps, source, onProgress, signal));
       published.push(bundle);
       return { id: bundle.id, bytes: bundle.bytes, state: 'published', notes: [] };
     });
@@ -138,7 +145,7 @@ export class Bundles {
    * Finds the named bundles on other members and installs them.
    * @throws `bundle/unknown`, `bundle/ambiguous`
    */
-  async install(names: readonly string[] | 'all', { from, ...terms }: InstallOptions, context: CommandContext) {
+  async install(names: readonly string[] | 'all', { from, ...terms }: InstallOptions, context: BundleCommandContext) {
     const { discovery, installer, peers } = this.deps;
     if (from !== undefined) this.assertInstitution(from);
     const { bundles, silent } = await discovery.search(from, context.signal);
@@ -162,7 +169,7 @@ export class Bundles {
    * Subscribes to an institution, and resolves when its current bundles are installed or skipped.
    * @throws `bundle/no-institution`
    */
-  async subscribe(terms: Omit<Subscription, 'removed'>, { onProgress, signal }: CommandContext) {
+  async subscribe(terms: Omit<BundleSubscription, 'removed'>, { onProgress, signal }: BundleCommandContext) {
     const { discovery, subscriptions } = this.deps;
     const { institution } = terms;
     this.assertInstitution(institution);
@@ -193,15 +200,17 @@ export class Bundles {
     });
   }
 
-  private async sources(names: readonly string[] | 'all'): Promise<Source[]> {
-    const all = await sourcesOf(this.deps.local);
+  private async sources(names: readonly string[] | 'all'): Promise<BundleSource[]> {
+    const all = await listBundleSources(this.deps.local);
     // Signing another institution's bundle vouches for it, so `--all` skips installed bundles.
     const installed = new Set(this.deps.held.all().flatMap((one) => (one.installed ? one.name : [])));
     const own = all.filter(({ name }) => !installed.has(name));
     if (names === 'all') return own;
-    const chosen = new Set<Source>();
+    const chosen = new Set<BundleSource>();
     for (const selector of names) {
-      const found = all.filter((one) => [one.name, ...one.aliases].some((name) => isSelected(selector, { name })));
+      const found = all.filter((one) =>
+        [one.name, ...one.aliases].some((name) => matchesBundleSelector(selector, { name })),
+      );
       if (found.length === 0) throw bundleErrors('no-source', { name: selector });
       for (const source of found) chosen.add(source);
     }
@@ -224,11 +233,13 @@ function selectOne<T extends { id: string; name: string; institution?: string }>
   all: readonly T[],
   where: string,
 ): T {
-  const found = all.filter((one) => isSelected(name, one));
+  const found = all.filter((one) => matchesBundleSelector(name, one));
   const [first] = found;
   if (first === undefined) throw bundleErrors('unknown', { name, where });
   if (found.every(({ id }) => id === first.id)) return first;
-  const matches = found.map((one) => `${shortId(one.id)} (${[one.name, one.institution ?? []].flat().join(' from ')})`);
+  const matches = found.map(
+    (one) => `${shortenBundleId(one.id)} (${[one.name, one.institution ?? []].flat().join(' from ')})`,
+  );
   throw bundleErrors('ambiguous', { name, matches: matches.join(', ') });
 }
 

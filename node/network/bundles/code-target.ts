@@ -4,18 +4,18 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
-import type { Publication } from '../../../protocol/trust/bundle.js';
-import { filesIn, RECORD_NAME, ShedFolder } from '../../toolbox/shed/installed.js';
+import type { PublishedBundle } from '../../../protocol/trust/bundle.js';
+import { getRevisionFilesFolder, REPOSITORY_RECORD_FILE, ShedFolder } from '../../toolbox/shed/installed.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import { lineageOf, shortToolId } from '../../toolbox/tool-address.js';
+import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import { compareVersions } from '../../toolbox/toolbox.js';
 import { bundleErrors } from './errors.js';
-import { type LocalTools, loadTools } from './local-tools.js';
-import type { CodeManifest } from './manifest.js';
-import { shortId } from './names.js';
+import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
+import type { CodeBundleManifest } from './manifest.js';
+import { shortenBundleId } from './names.js';
 
-export interface StagedCode {
+export interface StagedCodeBundle {
   /** The staging folder. Renaming it to `to` installs the bundle. */
   from: string;
   to: string;
@@ -27,26 +27,26 @@ export interface StagedCode {
   shadowed: Tool[];
 }
 
-export const toolLabel = ({ id, version }: Tool) => `version ${version} of "${id}"`;
+export const formatToolVersion = ({ id, version }: Tool) => `version ${version} of "${id}"`;
 
 /**
  * Validates a downloaded code bundle and prepares its installation. `staged` is laid out like a Tool Shed revision.
  * @throws `bundle/invalid`, `bundle/conflict`
  */
-export async function stageCode(
-  local: LocalTools,
-  { id, name }: Publication,
-  manifest: CodeManifest,
+export async function stageCodeBundle(
+  local: LocalToolboxAccess,
+  { id, name }: PublishedBundle,
+  manifest: CodeBundleManifest,
   { staged, now }: { staged: string; now: number },
-): Promise<StagedCode> {
-  const files = filesIn(staged);
+): Promise<StagedCodeBundle> {
+  const files = getRevisionFilesFolder(staged);
   const record = manifest.kind === 'repository' && {
     ...manifest.repository,
     installedAt: now,
     fetchedBy: 'archive' as const,
   };
-  if (record) writeDurably(staged, RECORD_NAME, `${JSON.stringify(record, null, 2)}\n`);
-  const loaded = await loadTools(
+  if (record) writeDurably(staged, REPOSITORY_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
+  const loaded = await loadTemporaryToolbox(
     local,
     record ? { folders: [], repositories: [{ ...record, files }] } : { folders: [staged] },
   );
@@ -57,7 +57,7 @@ export async function stageCode(
 
   const to = record
     ? new ShedFolder(local.toolsFolder).revisionFolder(record)
-    : join(local.toolsFolder, `bundle-${shortId(id)}`);
+    : join(local.toolsFolder, `bundle-${shortenBundleId(id)}`);
   const findExisting = (tool: Tool) =>
     local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version);
   for (const tool of tools) {
@@ -70,7 +70,7 @@ export async function stageCode(
     ) {
       throw bundleErrors('conflict', {
         name,
-        reason: `this node already has ${toolLabel(existing)} with different content`,
+        reason: `this node already has ${formatToolVersion(existing)} with different content`,
       });
     }
   }
@@ -84,13 +84,17 @@ export async function stageCode(
   };
 }
 
-function loadProblem(manifest: CodeManifest, tools: readonly Tool[], [problem]: readonly string[]): string | undefined {
+function loadProblem(
+  manifest: CodeBundleManifest,
+  tools: readonly Tool[],
+  [problem]: readonly string[],
+): string | undefined {
   // A repository's tool ids begin with the repository name, so they cannot impersonate other tools.
   if (manifest.kind === 'repository') return tools.length === 0 ? problem : undefined;
   const indexOf = (tool: Tool) =>
     manifest.tools.findIndex(({ id, version }) => id === tool.id && version === tool.version);
   const undeclared = tools.find((tool) => indexOf(tool) < 0);
-  if (undeclared) return `it contains ${toolLabel(undeclared)}, which its manifest does not declare`;
+  if (undeclared) return `it contains ${formatToolVersion(undeclared)}, which its manifest does not declare`;
   return tools.some((tool) => indexOf(tool) === 0) ? undefined : (problem ?? 'it does not contain its tool');
 }
 
@@ -102,6 +106,7 @@ function findShadowedTools(tool: Tool, toolbox: Pick<Toolbox, 'tool'>): Tool[] {
   if (exact) return toolDigest(exact) === toolDigest(tool) ? [] : [exact];
   const usual = toolbox.tool(shortToolId(tool.id));
   if (usual === undefined) return [];
-  if (tool.repository) return usual.repository && lineageOf(usual.id) !== lineageOf(tool.id) ? [usual] : [];
+  if (tool.repository)
+    return usual.repository && stripToolIdVersion(usual.id) !== stripToolIdVersion(tool.id) ? [usual] : [];
   return usual.repository || compareVersions(tool.version, usual.version) >= 0 ? [usual] : [];
 }

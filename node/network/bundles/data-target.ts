@@ -2,33 +2,37 @@
  * Installs a reference data bundle into the data tables. Its files stay invisible until a single write adds its lines.
  */
 import { dirname, join, relative } from 'node:path';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
-import { addLines } from '../../toolbox/data-tables/data-table-row.js';
-import { linesByKey } from '../../toolbox/data-tables/line-files.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { appendMissingTableRows } from '../../toolbox/data-tables/data-table-row.js';
+import { groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { defineTables } from '../../toolbox/data-tables/sample-tables.js';
 import { columnNames, removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import { bundleErrors } from './errors.js';
-import type { TableLines } from './held.js';
-import type { LocalTools } from './local-tools.js';
-import type { DataManifest } from './manifest.js';
+import type { DataTableLines } from './held.js';
+import type { LocalToolboxAccess } from './local-tools.js';
+import type { DataBundleManifest } from './manifest.js';
 import { bundleNames } from './names.js';
 
 /** Galaxy's placeholder for the folder of the `.loc` file. Lines that use it stay valid when the data folder moves. */
 const HERE = '$__HERE__';
 
-const conflict = ({ table, key }: DataManifest, reason: string) =>
+const conflict = ({ table, key }: DataBundleManifest, reason: string) =>
   bundleErrors('conflict', { name: bundleNames.data(table, key), reason });
 
-function hasKey({ tables }: LocalTools, { table, key }: DataManifest): boolean {
+function hasKey({ tables }: LocalToolboxAccess, { table, key }: DataBundleManifest): boolean {
   const found = tables.table(table);
-  return found !== undefined && linesByKey(found).has(key);
+  return found !== undefined && groupRowsByKey(found).has(key);
 }
 
 /**
  * Whether the node already has the bundle's reference data under the same key.
  * @throws `bundle/conflict`
  */
-export async function hasData(local: LocalTools, manifest: DataManifest, signal: AbortSignal): Promise<boolean> {
+export async function hasBundleReferenceData(
+  local: LocalToolboxAccess,
+  manifest: DataBundleManifest,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { table, key, digest, lines } = manifest;
   const definition = local.tables.definition(table);
   if (definition === undefined) return false;
@@ -42,12 +46,17 @@ export async function hasData(local: LocalTools, manifest: DataManifest, signal:
     );
   }
   if (!hasKey(local, manifest)) return false;
-  if ((await orAborted(local.capabilities.references.digestOf({ table, key }), signal)) === digest) return true;
+  if ((await raceWithAbortSignal(local.capabilities.references.digestOf({ table, key }), signal)) === digest)
+    return true;
   throw conflict(manifest, `this node already has "${key}" in ${table} with different content`);
 }
 
 /** Defines the data table if it is new, and returns its lines for files that will be stored in `folder`. */
-export function prepareLines({ tables, tablesPlace }: LocalTools, manifest: DataManifest, folder: string): TableLines {
+export function prepareDataTableLines(
+  { tables, tablesPlace }: LocalToolboxAccess,
+  manifest: DataBundleManifest,
+  folder: string,
+): DataTableLines {
   const { table } = manifest;
   const plain = { comment: '#', separator: '\t', duplicates: true, empty: new Map<string, string>() };
   // The file suffix prevents a publisher from naming a table so that it writes to another table's `.loc` file.
@@ -66,16 +75,23 @@ export function prepareLines({ tables, tablesPlace }: LocalTools, manifest: Data
  * check and the write.
  * @throws `bundle/conflict`
  */
-export function commitLines(local: LocalTools, manifest: DataManifest, written: TableLines): void {
+export function commitDataTableLines(
+  local: LocalToolboxAccess,
+  manifest: DataBundleManifest,
+  written: DataTableLines,
+): void {
   if (hasKey(local, manifest))
     throw conflict(manifest, `"${manifest.key}" was added to the data table during the installation`);
-  addLines(local.tables, written.table, written.lines);
-  if (hasLines(local, written)) return;
-  removeLines(local, written);
+  appendMissingTableRows(local.tables, written.table, written.lines);
+  if (hasDataTableLines(local, written)) return;
+  removeDataTableLines(local, written);
   throw conflict(manifest, "this node's data table rejected the bundle's lines (see `galaxy-node data list`)");
 }
 
-export function hasLines({ tables, tablesPlace }: LocalTools, { table, lines }: TableLines): boolean {
+export function hasDataTableLines(
+  { tables, tablesPlace }: LocalToolboxAccess,
+  { table, lines }: DataTableLines,
+): boolean {
   const rows = tables.table(table)?.rows ?? [];
   // The table's definition may fill in an empty field.
   const isEqual = (field: string, found = '') =>
@@ -83,7 +99,7 @@ export function hasLines({ tables, tablesPlace }: LocalTools, { table, lines }: 
   return lines.every((line) => rows.some((row) => line.every((field, index) => isEqual(field, row[index]))));
 }
 
-export function removeLines({ tables }: LocalTools, { table, lines }: TableLines): void {
+export function removeDataTableLines({ tables }: LocalToolboxAccess, { table, lines }: DataTableLines): void {
   const definition = tables.definition(table);
   if (definition === undefined) return;
   for (const line of lines) {

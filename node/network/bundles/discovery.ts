@@ -2,15 +2,15 @@
  * Discovers which members have which bundles. Members are queried directly, so this works while the coordinator is
  * down.
  */
-import type { OfferMode, OfferResponse } from '../../../protocol/calls/bundles.js';
+import type { BundleOfferMode, BundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { checkBundle, type Publication, type SignedBundle } from '../../../protocol/trust/bundle.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { checkBundle, type PublishedBundle, type SignedBundle } from '../../../protocol/trust/bundle.js';
 import type { MemberList } from '../../../protocol/trust/members.js';
 import { BUNDLES_MAX, BUNDLES_PER_MESSAGE } from '../../../protocol/wire/limits.js';
-import type { HeldBundle, HeldBundles } from './held.js';
+import type { LocalBundle, LocalBundleStore } from './held.js';
 
 const CONCURRENT_PEERS_MAX = 32;
 
@@ -23,12 +23,12 @@ export interface BundlePeer {
   isConnected: boolean;
 }
 
-export interface ListRequest {
+export interface BundleListRequest {
   institution?: string | undefined;
   after?: string | undefined;
 }
 
-export interface ListPage {
+export interface BundleListPage {
   bundles: SignedBundle[];
   next?: string | undefined;
 }
@@ -37,30 +37,35 @@ export interface BundlePeers {
   /** Returns the other members that are online and whose version supports bundles. */
   list(): BundlePeer[];
   onChange(listener: () => void): () => void;
-  bundlesOf(peer: string, request: ListRequest, signal: AbortSignal): Promise<ListPage>;
-  offer(peer: string, bundles: SignedBundle[], mode: OfferMode, signal: AbortSignal): Promise<OfferResponse>;
+  bundlesOf(peer: string, request: BundleListRequest, signal: AbortSignal): Promise<BundleListPage>;
+  offer(
+    peer: string,
+    bundles: SignedBundle[],
+    mode: BundleOfferMode,
+    signal: AbortSignal,
+  ): Promise<BundleOfferResponse>;
 }
 
-export interface AvailableBundle extends Publication {
+export interface AvailableBundle extends PublishedBundle {
   /** The PeerIds of the members that have the bundle. */
   holders: Set<string>;
 }
 
-export interface DiscoveryDeps {
+export interface BundleDiscoveryDeps {
   peers: BundlePeers;
-  held: Pick<HeldBundles, 'servable'>;
+  held: Pick<LocalBundleStore, 'servable'>;
   members: Pick<MemberList, 'network' | 'coordinator' | 'revocationOf'>;
   log: Logger;
 }
 
-export class Discovery {
+export class BundleDiscovery {
   /** Cache of verified signatures. Many members list the same bundles, and a drain repeats its offer. */
-  private readonly verified = new Recent<string, Publication>(BUNDLES_MAX);
+  private readonly verified = new LruCache<string, PublishedBundle>(BUNDLES_MAX);
 
-  constructor(private readonly deps: DiscoveryDeps) {}
+  constructor(private readonly deps: BundleDiscoveryDeps) {}
 
   /** Returns one page of this node's bundles, in response to a member's list request. */
-  page({ institution, after = '' }: ListRequest): ListPage {
+  page({ institution, after = '' }: BundleListRequest): BundleListPage {
     const rest = this.deps.held
       .servable()
       .flatMap(({ id, signatures }) => signatures.map((one) => ({ ...one, cursor: `${id}/${one.publisher}` })))
@@ -82,7 +87,7 @@ export class Discovery {
   }
 
   /** Returns the bundles that have a valid signature from a publisher that is not revoked. */
-  verify(bundles: readonly SignedBundle[], peer: string): Publication[] {
+  verify(bundles: readonly SignedBundle[], peer: string): PublishedBundle[] {
     const { members, log } = this.deps;
     return bundles.flatMap((signed) => {
       try {
@@ -119,11 +124,16 @@ export class Discovery {
   }
 
   /** Offers bundles to members, and returns their responses by PeerId. Members that did not respond are omitted. */
-  async offer(bundles: readonly HeldBundle[], mode: OfferMode, peers: readonly BundlePeer[], signal: AbortSignal) {
+  async offer(
+    bundles: readonly LocalBundle[],
+    mode: BundleOfferMode,
+    peers: readonly BundlePeer[],
+    signal: AbortSignal,
+  ) {
     const signed = bundles.flatMap(({ signatures }) => signatures.map((one) => one.signed));
-    const responses = new Map<string, OfferResponse>();
+    const responses = new Map<string, BundleOfferResponse>();
     await this.queryEach(peers, signal, async (peer) => {
-      const whole: OfferResponse = { bundles: [], receivedBytes: 0 };
+      const whole: BundleOfferResponse = { bundles: [], receivedBytes: 0 };
       for (let start = 0; start < signed.length; start += BUNDLES_PER_MESSAGE) {
         const part = await this.deps.peers.offer(peer, signed.slice(start, start + BUNDLES_PER_MESSAGE), mode, signal);
         whole.bundles.push(...part.bundles);
@@ -136,7 +146,7 @@ export class Discovery {
 
   /** Runs `ask` for each member with limited concurrency, and returns the members for which it failed. */
   private async queryEach(peers: readonly BundlePeer[], signal: AbortSignal, ask: (peer: string) => Promise<void>) {
-    const limit = new Limit(CONCURRENT_PEERS_MAX);
+    const limit = new Semaphore(CONCURRENT_PEERS_MAX);
     const silent: BundlePeer[] = [];
     const queryOne = (member: BundlePeer) =>
       ask(member.peer).catch((error: unknown) => {

@@ -6,27 +6,27 @@ import { existsSync } from 'node:fs';
 import { chmod, copyFile, link, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BlobId, BlobRef, PartialBlob } from '../../../protocol/blobs/blob.js';
-import { systemDisk, writeSealed } from '../../../protocol/blobs/disk.js';
-import { BlobFetcher, type BlobSource, type FetchDeps } from '../../../protocol/blobs/fetch.js';
-import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import { systemDisk, writeReadOnlyFile } from '../../../protocol/blobs/disk.js';
+import { type BlobFetchDeps, BlobFetcher, type BlobSource } from '../../../protocol/blobs/fetch.js';
+import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { manifestToBytes, verifyManifest } from '../../../protocol/blobs/manifest.js';
-import { PartialFile, presentBytes, readProgress } from '../../../protocol/blobs/partial.js';
-import { Space } from '../../../protocol/blobs/space.js';
-import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
-import { inBytes } from '../../../protocol/runtime/text/amounts.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { countReceivedBytes, PartialBlobFile, readSavedChunkBitmap } from '../../../protocol/blobs/partial.js';
+import { DiskSpaceTracker } from '../../../protocol/blobs/space.js';
+import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { BundleSummary } from '../../../protocol/trust/bundle.js';
 import { bundleErrors } from './errors.js';
-import type { HashedFile, HeldBundles } from './held.js';
-import { type BundleManifest, foldersOf } from './manifest.js';
+import type { HashedFile, LocalBundleStore } from './held.js';
+import { type BundleManifest, listAncestorFolders } from './manifest.js';
 
 const CONCURRENT_WRITES_MAX = 8;
 
-export interface DownloadDeps extends Omit<FetchDeps, 'blobs'> {
-  held: Pick<HeldBundles, 'installedCopy' | 'manifest'>;
+export interface BundleDownloadDeps extends Omit<BlobFetchDeps, 'blobs'> {
+  held: Pick<LocalBundleStore, 'installedCopy' | 'manifest'>;
 }
 
-export interface DownloadOptions {
+export interface BundleDownloadOptions {
   bundle: BundleSummary;
   sources: readonly BlobSource[];
   folder: string;
@@ -34,15 +34,15 @@ export interface DownloadOptions {
   signal: AbortSignal;
 }
 
-export class Download {
-  private readonly space: Space;
-  private readonly writes = new Limit(CONCURRENT_WRITES_MAX);
+export class BundleDownload {
+  private readonly space: DiskSpaceTracker;
+  private readonly writes = new Semaphore(CONCURRENT_WRITES_MAX);
 
   constructor(
-    private readonly deps: DownloadDeps,
-    private readonly options: DownloadOptions,
+    private readonly deps: BundleDownloadDeps,
+    private readonly options: BundleDownloadOptions,
   ) {
-    this.space = new Space(
+    this.space = new DiskSpaceTracker(
       { freeBytes: () => systemDisk.freeBytes(options.folder), storedBytes: () => 0 },
       { minFreeBytes: options.minFreeBytes, capacityBytes: null },
     );
@@ -50,7 +50,7 @@ export class Download {
 
   async manifest(): Promise<string> {
     const { bundle, folder } = this.options;
-    await makeFolders(folder);
+    await createFoldersDurably(folder);
     await this.fetch([{ blob: bundle.id, size: bundle.manifestBytes }], () => {});
     return readFile(this.pathOf(bundle.id), 'utf8');
   }
@@ -60,7 +60,7 @@ export class Download {
     const distinct = [...new Map(files.map((file) => [file.blob, file])).values()];
     if (kind === 'data') for (const { blob } of distinct) await this.shareInstalled(blob);
     await this.fetch(distinct, onBytes);
-    const folders = [root, ...[...foldersOf(files)].map((folder) => join(root, folder))];
+    const folders = [root, ...[...listAncestorFolders(files)].map((folder) => join(root, folder))];
     for (const folder of folders) await mkdir(folder, { recursive: true });
     const placed: HashedFile[] = [];
     for (const { blob, size, path, isExecutable } of files) {
@@ -105,7 +105,7 @@ export class Download {
     await this.assertSpace(missing);
     const partial = (id: BlobId, hashes: Uint8Array) => this.openPartial(id, hashes, onBytes);
     const fetcher = new BlobFetcher({ ...this.deps, blobs: { size: () => undefined, partial } });
-    await fetchMany(missing, signal, ({ blob, size }, stop) =>
+    await fetchBlobsConcurrently(missing, signal, ({ blob, size }, stop) =>
       fetcher.fetch({ id: blob, size, sources }, stop),
     ).finally(() => fetcher.stop());
   }
@@ -119,17 +119,21 @@ export class Download {
     }
     const free = this.space.room();
     if (needed <= free) return;
-    throw bundleErrors('no-space', { name: this.options.bundle.name, needed: inBytes(needed), free: inBytes(free) });
+    throw bundleErrors('no-space', {
+      name: this.options.bundle.name,
+      needed: formatBytes(needed),
+      free: formatBytes(free),
+    });
   }
 
   private async openPartial(id: BlobId, hashes: Uint8Array, onBytes: (bytes: number) => void): Promise<PartialBlob> {
     const manifest = verifyManifest(id, hashes);
     const bitmap = manifest.chunks.length > 1 ? this.pathOf(id, '.chunks') : undefined;
     const paths = { data: this.pathOf(id, '.data'), bitmap };
-    const progress = await readProgress(paths, manifest);
+    const progress = await readSavedChunkBitmap(paths, manifest);
     // A crash can leave a file that was made read-only and not yet renamed.
     await (progress.count > 0 ? chmod(paths.data, 0o600) : rm(paths.data, { force: true }));
-    const present = presentBytes(progress, manifest.size);
+    const present = countReceivedBytes(progress, manifest.size);
     const reservation = this.space.reserve(manifest.size - present, 'own');
     onBytes(present);
     const used = (bytes: number) => {
@@ -142,12 +146,12 @@ export class Download {
       return true;
     };
     const deps = { disk: systemDisk, shelf: { place }, writes: this.writes, closed: () => {} };
-    return new PartialFile(deps, id, manifest, hashes, paths, progress, { ...reservation, used });
+    return new PartialBlobFile(deps, id, manifest, hashes, paths, progress, { ...reservation, used });
   }
 
   private async saveHashes(blob: BlobId, hashes: Uint8Array): Promise<void> {
     await rm(this.pathOf(blob, '.hashes'), { force: true });
-    await writeSealed(systemDisk, this.pathOf(blob, '.hashes'), hashes);
+    await writeReadOnlyFile(systemDisk, this.pathOf(blob, '.hashes'), hashes);
   }
 
   private pathOf(blob: BlobId, suffix = ''): string {

@@ -7,20 +7,20 @@
 import { open, rm, stat } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
 import { z } from 'zod';
-import type { BlobFile, BlobId, Manifest } from '../../../protocol/blobs/blob.js';
+import type { BlobFile, BlobId, BlobManifest } from '../../../protocol/blobs/blob.js';
 import { blobErrors } from '../../../protocol/blobs/errors.js';
-import { manifestId, parseManifest } from '../../../protocol/blobs/manifest.js';
-import { hashAll } from '../../../protocol/blobs/recover.js';
+import { computeBlobId, parseManifest } from '../../../protocol/blobs/manifest.js';
+import { hashBlobContent } from '../../../protocol/blobs/recover.js';
 import type { PublishedBlobs } from '../../../protocol/blobs/serve.js';
 import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { bundleSummary, signedBundle } from '../../../protocol/trust/bundle.js';
 import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
-import { outside } from '../../toolbox/wrapper/sources.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { bundleErrors } from './errors.js';
 
 const MANIFESTS_FOLDER = 'bundles';
@@ -34,7 +34,7 @@ type HeldFile = z.output<typeof heldFile>;
 
 /** The data table lines of one key, as written in their `.loc` file. */
 const tableLines = z.object({ table: z.string(), lines: z.array(z.array(z.string())) });
-export type TableLines = z.output<typeof tableLines>;
+export type DataTableLines = z.output<typeof tableLines>;
 
 const localBundleSchema = bundleSummary.extend({
   state: z.enum(['installing', 'ready', 'removing']),
@@ -54,14 +54,14 @@ const localBundleSchema = bundleSummary.extend({
     .optional(),
   files: z.array(heldFile),
 });
-export type HeldBundle = z.output<typeof localBundleSchema>;
+export type LocalBundle = z.output<typeof localBundleSchema>;
 
 export interface HashedFile extends HeldFile {
   /** The blob's own manifest: its size and chunk hashes. */
   hashes: Uint8Array;
 }
 
-export async function hashInPlace(
+export async function hashFileInPlace(
   path: string,
   signal: AbortSignal,
   onBytes = (_bytes: number) => {},
@@ -74,19 +74,19 @@ export async function hashInPlace(
       onBytes(result.bytesRead);
       return result;
     };
-    const { size, manifest } = await hashAll({ read }, expected, signal);
-    return { blob: manifestId(manifest), size, path, mtimeMs, hashes: manifest };
+    const { size, manifest } = await hashBlobContent({ read }, expected, signal);
+    return { blob: computeBlobId(manifest), size, path, mtimeMs, hashes: manifest };
   } finally {
     await file.close();
   }
 }
 
-export class HeldBundles implements PublishedBlobs, Part {
-  private readonly bundles = new Map<string, HeldBundle>();
+export class LocalBundleStore implements PublishedBlobs, LifecycleService {
+  private readonly bundles = new Map<string, LocalBundle>();
   private readonly copies = new Map<BlobId, Map<HeldFile, string>>();
   /** Bundle files that were modified or removed, each with the modification time seen at the check. */
   private readonly changed = new WeakMap<HeldFile, number | undefined>();
-  private readonly checks = new Turns();
+  private readonly checks = new KeyedMutex();
   private readonly stopping = new AbortController();
 
   constructor(
@@ -104,16 +104,16 @@ export class HeldBundles implements PublishedBlobs, Part {
     this.stopping.abort(new Error('the node is stopping'));
   }
 
-  all(): HeldBundle[] {
+  all(): LocalBundle[] {
     return [...this.bundles.values()];
   }
 
-  get(id: string): HeldBundle | undefined {
+  get(id: string): LocalBundle | undefined {
     return this.bundles.get(id);
   }
 
   /** Returns the bundles that peers may fetch: those that were intact at the last check or transfer. */
-  servable(): HeldBundle[] {
+  servable(): LocalBundle[] {
     return this.all().filter(({ state, files }) => state === 'ready' && !files.some((file) => this.changed.has(file)));
   }
 
@@ -121,15 +121,19 @@ export class HeldBundles implements PublishedBlobs, Part {
    * Stores a bundle's record and manifest.
    * @throws `bundle/too-many`
    */
-  async add(bundle: Omit<HeldBundle, 'files'>, manifest: string, content: readonly HashedFile[]): Promise<HeldBundle> {
+  async add(
+    bundle: Omit<LocalBundle, 'files'>,
+    manifest: string,
+    content: readonly HashedFile[],
+  ): Promise<LocalBundle> {
     const { id } = bundle;
     const { dataFolder } = this.options;
     if (!this.bundles.has(id) && this.bundles.size >= BUNDLES_MAX) throw bundleErrors('too-many', { max: BUNDLES_MAX });
     makeFolder(join(dataFolder, MANIFESTS_FOLDER));
     writeDurably(join(dataFolder, MANIFESTS_FOLDER), `${id}.json`, manifest);
-    const hashed = [await hashInPlace(this.manifestPath(id), this.stopping.signal), ...content];
+    const hashed = [await hashFileInPlace(this.manifestPath(id), this.stopping.signal), ...content];
     const files = hashed.map(({ hashes: _, ...file }) =>
-      outside(dataFolder, file.path) ? file : { ...file, path: relative(dataFolder, file.path) },
+      isOutsideFolder(dataFolder, file.path) ? file : { ...file, path: relative(dataFolder, file.path) },
     );
     const record = { ...bundle, files };
     await this.deps.store.commit([
@@ -140,12 +144,12 @@ export class HeldBundles implements PublishedBlobs, Part {
     return record;
   }
 
-  async update(record: HeldBundle): Promise<void> {
+  async update(record: LocalBundle): Promise<void> {
     await this.deps.store.commit([{ ns: NODE_NAMESPACE.bundles, key: record.id, value: JSON.stringify(record) }]);
     this.index(record);
   }
 
-  async delete({ id, files }: HeldBundle): Promise<void> {
+  async delete({ id, files }: LocalBundle): Promise<void> {
     await this.deps.store.commit([
       ...files.map(({ blob }) => ({ ns: NODE_NAMESPACE.bundleHashes, key: `${id}/${blob}`, delete: true as const })),
       { ns: NODE_NAMESPACE.bundles, key: id, delete: true },
@@ -158,7 +162,7 @@ export class HeldBundles implements PublishedBlobs, Part {
    * Describes the first missing or modified file of the bundle, if any. A file is rehashed only if its mtime has
    * changed.
    */
-  problemOf(bundle: HeldBundle): Promise<string | undefined> {
+  problemOf(bundle: LocalBundle): Promise<string | undefined> {
     return this.checks.take(bundle.id, async () => {
       let problem: string | undefined;
       for (const file of bundle.files) {
@@ -184,7 +188,7 @@ export class HeldBundles implements PublishedBlobs, Part {
     return this.pathOf(this.copyOf(blob).file);
   }
 
-  async manifest(blob: BlobId): Promise<Manifest> {
+  async manifest(blob: BlobId): Promise<BlobManifest> {
     const hashes = await this.deps.store.get(NODE_NAMESPACE.bundleHashes, `${this.copyOf(blob).id}/${blob}`);
     if (hashes === undefined) throw blobErrors('not-found', { blob });
     return parseManifest(hashes, blob);
@@ -204,7 +208,7 @@ export class HeldBundles implements PublishedBlobs, Part {
     const found = await stat(path).catch(() => undefined);
     if (found?.isFile() && found.size === file.size && this.changed.get(file) !== found.mtimeMs) {
       if (found.mtimeMs === file.mtimeMs && !this.changed.has(file)) return true;
-      const hashed = await hashInPlace(path, signal).catch(() => signal.throwIfAborted());
+      const hashed = await hashFileInPlace(path, signal).catch(() => signal.throwIfAborted());
       if (hashed?.blob === file.blob) {
         file.mtimeMs = hashed.mtimeMs;
         this.changed.delete(file);
@@ -228,7 +232,7 @@ export class HeldBundles implements PublishedBlobs, Part {
     return join(this.options.dataFolder, MANIFESTS_FOLDER, `${id}.json`);
   }
 
-  private index(bundle: HeldBundle): void {
+  private index(bundle: LocalBundle): void {
     this.unindex(bundle.id);
     this.bundles.set(bundle.id, bundle);
     if (bundle.state !== 'ready') return;

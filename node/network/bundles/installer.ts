@@ -6,26 +6,32 @@ import { existsSync } from 'node:fs';
 import { readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import type { BlobSource } from '../../../protocol/blobs/fetch.js';
-import { BUNDLE_STAGING } from '../../../protocol/ops/backup/layout.js';
+import { BUNDLE_STAGING_FOLDERS } from '../../../protocol/ops/backup/layout.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
-import { type BundleSummary, bundleSummary, type Publication } from '../../../protocol/trust/bundle.js';
-import { filesIn, ShedFolder } from '../../toolbox/shed/installed.js';
-import { bringTables } from '../../toolbox/shed/repository-tables.js';
+import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { type BundleSummary, bundleSummary, type PublishedBundle } from '../../../protocol/trust/bundle.js';
+import { getRevisionFilesFolder, ShedFolder } from '../../toolbox/shed/installed.js';
+import { installRepositoryTables } from '../../toolbox/shed/repository-tables.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { outside } from '../../toolbox/wrapper/sources.js';
-import { stageCode, toolLabel } from './code-target.js';
-import { commitLines, hasData, hasLines, prepareLines, removeLines } from './data-target.js';
-import { Download, type DownloadDeps } from './download.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import { formatToolVersion, stageCodeBundle } from './code-target.js';
+import {
+  commitDataTableLines,
+  hasBundleReferenceData,
+  hasDataTableLines,
+  prepareDataTableLines,
+  removeDataTableLines,
+} from './data-target.js';
+import { BundleDownload, type BundleDownloadDeps } from './download.js';
 import { bundleErrors } from './errors.js';
-import type { HashedFile, HeldBundle, HeldBundles, TableLines } from './held.js';
-import type { LocalTools } from './local-tools.js';
-import { type CodeManifest, type DataManifest, readManifest } from './manifest.js';
-import { bundleNames, shortId } from './names.js';
+import type { DataTableLines, HashedFile, LocalBundle, LocalBundleStore } from './held.js';
+import type { LocalToolboxAccess } from './local-tools.js';
+import { type CodeBundleManifest, type DataBundleManifest, parseBundleManifest } from './manifest.js';
+import { bundleNames, shortenBundleId } from './names.js';
 
 /** An unfinished download that nobody resumes is deleted after this time. */
 const STAGING_MS = 7 * 24 * 3_600_000;
@@ -37,10 +43,10 @@ const PERMANENT_ERROR_CODES = [
   'bundle/too-many',
 ];
 
-export type OnProgress = (progress: { name: string; doneBytes: number; totalBytes: number }) => void;
+export type BundleProgressListener = (progress: { name: string; doneBytes: number; totalBytes: number }) => void;
 
-export interface InstallRequest {
-  bundle: Publication;
+export interface BundleInstallRequest {
+  bundle: PublishedBundle;
   sources: readonly BlobSource[];
   allowCode: boolean;
   allowShadowing: boolean;
@@ -48,43 +54,44 @@ export interface InstallRequest {
   programs: boolean;
   /** The institution whose subscription triggered the installation. */
   subscription?: string;
-  onProgress: OnProgress;
+  onProgress: BundleProgressListener;
   signal: AbortSignal;
 }
 
-export interface Installation {
+export interface BundleInstallResult {
   /** The outcome of the installation. `present` means that the node already had the same content. */
   state: 'installed' | 'present';
   notes: string[];
 }
 
-export interface InstallerDeps extends DownloadDeps {
-  held: HeldBundles;
-  local: LocalTools;
+export interface BundleInstallerDeps extends BundleDownloadDeps {
+  held: LocalBundleStore;
+  local: LocalToolboxAccess;
   /**
    * Reports this node's current tools and reference data to the network. Resolves even if the report cannot be sent.
    */
   advertise(signal: AbortSignal): Promise<unknown>;
 }
 
-interface FetchedBundle extends InstallRequest {
+interface FetchedBundle extends BundleInstallRequest {
   json: string;
   staged: string;
   fetchFiles(): Promise<HashedFile[]>;
 }
 
-const PRESENT: Installation = { state: 'present', notes: [] };
+const PRESENT: BundleInstallResult = { state: 'present', notes: [] };
 
 /** Whether an installation error is permanent, so that a retry would fail in the same way. */
-export const isRefusal = (error: unknown) => isDomainError(error) && PERMANENT_ERROR_CODES.includes(error.code);
+export const isPermanentInstallError = (error: unknown) =>
+  isDomainError(error) && PERMANENT_ERROR_CODES.includes(error.code);
 
-export class BundleInstaller implements Part {
-  private readonly bundleMutex = new Turns();
+export class BundleInstaller implements LifecycleService {
+  private readonly bundleMutex = new KeyedMutex();
   /** Serialises code installations, so that two bundles with the same tool cannot both pass the conflict check. */
-  private readonly toolboxMutex = new Limit(1);
+  private readonly toolboxMutex = new Semaphore(1);
 
   constructor(
-    private readonly deps: InstallerDeps,
+    private readonly deps: BundleInstallerDeps,
     private readonly options: { dataFolder: string; minFreeBytes: number },
   ) {}
 
@@ -106,7 +113,7 @@ export class BundleInstaller implements Part {
    * Fetches and installs a bundle, unless the node already has it.
    * @throws `bundle/…`, `blobs/unavailable`
    */
-  install(request: InstallRequest): Promise<Installation> {
+  install(request: BundleInstallRequest): Promise<BundleInstallResult> {
     const { bundle, signal } = request;
     const { name, institution } = bundle;
     return this.bundleMutex.take(bundle.id, async () => {
@@ -125,7 +132,7 @@ export class BundleInstaller implements Part {
         this.deps.log.info({ bundle: bundle.id, name, institution, ...done }, 'bundle installation completed');
         return done;
       } catch (error) {
-        if (isRefusal(error)) await this.discard(bundle);
+        if (isPermanentInstallError(error)) await this.discard(bundle);
         throw error;
       }
     });
@@ -148,15 +155,15 @@ export class BundleInstaller implements Part {
   }
 
   /** Returns why a local bundle is no longer usable as published, or undefined if it is intact. */
-  async problemOf(bundle: HeldBundle): Promise<string | undefined> {
+  async problemOf(bundle: LocalBundle): Promise<string | undefined> {
     if (bundle.state !== 'ready') return `it is still ${bundle.state}`;
     return this.isInPlace(bundle) ? this.deps.held.problemOf(bundle) : 'its folder or its table line was removed';
   }
 
-  private async fetchAndInstall(request: InstallRequest): Promise<Installation> {
+  private async fetchAndInstall(request: BundleInstallRequest): Promise<BundleInstallResult> {
     const { bundle, sources, signal, onProgress } = request;
     const folder = this.getStagingFolder(bundle);
-    const download = new Download(this.deps, {
+    const download = new BundleDownload(this.deps, {
       bundle,
       sources,
       folder,
@@ -164,12 +171,12 @@ export class BundleInstaller implements Part {
       signal,
     });
     const json = await download.manifest();
-    const manifest = readManifest(json, bundle);
+    const manifest = parseBundleManifest(json, bundle);
     const staged = join(folder, 'staged');
     await rm(staged, { recursive: true, force: true });
     const progress = { name: bundle.name, doneBytes: 0, totalBytes: bundle.bytes };
     const fetchFiles = () =>
-      download.files(manifest, filesIn(staged), (bytes) => {
+      download.files(manifest, getRevisionFilesFolder(staged), (bytes) => {
         progress.doneBytes += bytes;
         onProgress(progress);
       });
@@ -177,45 +184,47 @@ export class BundleInstaller implements Part {
     return manifest.kind === 'data' ? this.installData(fetched, manifest) : this.installCode(fetched, manifest);
   }
 
-  private async installData(fetched: FetchedBundle, manifest: DataManifest): Promise<Installation> {
+  private async installData(fetched: FetchedBundle, manifest: DataBundleManifest): Promise<BundleInstallResult> {
     const { local } = this.deps;
     const { bundle, signal } = fetched;
-    if (await hasData(local, manifest, signal)) return PRESENT;
+    if (await hasBundleReferenceData(local, manifest, signal)) return PRESENT;
     const files = await fetched.fetchFiles();
     // The table may have changed during a long download.
-    if (await hasData(local, manifest, signal)) return PRESENT;
+    if (await hasBundleReferenceData(local, manifest, signal)) return PRESENT;
     const to = join(local.tablesPlace.folder, 'bundles', bundle.id);
-    const data = prepareLines(local, manifest, to);
-    await this.commit(fetched, files, { from: filesIn(fetched.staged), to, data }, () =>
-      commitLines(local, manifest, data),
+    const data = prepareDataTableLines(local, manifest, to);
+    await this.commit(fetched, files, { from: getRevisionFilesFolder(fetched.staged), to, data }, () =>
+      commitDataTableLines(local, manifest, data),
     );
     // Deleting a hard link changes a file's times, which would make the node hash it twice.
     await this.discard(bundle);
     const { table, key } = manifest;
-    const digest = await orAborted(local.capabilities.references.digestOf({ table, key }), signal);
+    const digest = await raceWithAbortSignal(local.capabilities.references.digestOf({ table, key }), signal);
     local.capabilities.refresh();
     const note =
       "The digest of the installed data differs from the publisher's, so jobs submitted on the publisher's node will not use it.";
     return { state: 'installed', notes: digest === manifest.digest ? [] : [note] };
   }
 
-  private async installCode(fetched: FetchedBundle, manifest: CodeManifest): Promise<Installation> {
+  private async installCode(fetched: FetchedBundle, manifest: CodeBundleManifest): Promise<BundleInstallResult> {
     const { local, clock } = this.deps;
     const { bundle, staged, signal } = fetched;
     const files = await fetched.fetchFiles();
     const code = await this.toolboxMutex.run(async () => {
-      const code = await stageCode(local, bundle, manifest, { staged, now: clock.now() });
+      const code = await stageCodeBundle(local, bundle, manifest, { staged, now: clock.now() });
       if (code.isPresent) return undefined;
       for (const tool of code.shadowed) {
         if (!fetched.allowShadowing && !this.isUpdateOf(tool, code.tools, bundle.institution)) {
-          throw bundleErrors('shadows', { name: bundle.name, tool: toolLabel(tool) });
+          throw bundleErrors('shadows', { name: bundle.name, tool: formatToolVersion(tool) });
         }
-        code.notes.push(`This bundle's tool may now take precedence over ${toolLabel(tool)}.`);
+        code.notes.push(`This bundle's tool may now take precedence over ${formatToolVersion(tool)}.`);
       }
       const origin =
-        manifest.kind === 'repository' ? manifest.repository : { owner: 'bundle', name: shortId(bundle.id) };
+        manifest.kind === 'repository' ? manifest.repository : { owner: 'bundle', name: shortenBundleId(bundle.id) };
       const paths = files.map(({ path }) => path);
-      code.notes.push(...bringTables(origin, filesIn(staged), paths, local.tablesPlace).notes);
+      code.notes.push(
+        ...installRepositoryTables(origin, getRevisionFilesFolder(staged), paths, local.tablesPlace).notes,
+      );
       await this.commit(fetched, files, code);
       await local.toolbox.reload();
       return code;
@@ -223,7 +232,7 @@ export class BundleInstaller implements Part {
     if (code === undefined) return PRESENT;
     const { tools, notes } = code;
     if (manifest.kind === 'tool' && tools.length > 1)
-      notes.push(`The bundle contains ${tools.map(toolLabel).join(', ')}.`);
+      notes.push(`The bundle contains ${tools.map(formatToolVersion).join(', ')}.`);
     if (fetched.programs)
       notes.push(...(await local.createPrograms(tools, signal)).flatMap(({ error }) => error ?? []));
     for (const tool of tools) {
@@ -243,8 +252,8 @@ export class BundleInstaller implements Part {
    * allowed.
    */
   private isUpdateOf(old: Tool, tools: readonly Tool[], institution: string): boolean {
-    const providesOldTool = ({ installed, signatures }: HeldBundle) =>
-      signatures[0]?.institution === institution && installed && !outside(this.folderOf(installed), old.file);
+    const providesOldTool = ({ installed, signatures }: LocalBundle) =>
+      signatures[0]?.institution === institution && installed && !isOutsideFolder(this.folderOf(installed), old.file);
     return (
       tools.some(({ id, version }) => id === old.id && version !== old.version) &&
       this.deps.held.all().some(providesOldTool)
@@ -254,7 +263,7 @@ export class BundleInstaller implements Part {
   private async commit(
     { bundle, json, staged, subscription, signal }: FetchedBundle,
     files: readonly HashedFile[],
-    { from, to, data }: { from: string; to: string; data?: TableLines },
+    { from, to, data }: { from: string; to: string; data?: DataTableLines },
     reveal = () => {},
   ): Promise<void> {
     const { held } = this.deps;
@@ -270,10 +279,10 @@ export class BundleInstaller implements Part {
         installed,
       },
       json,
-      files.map((file) => ({ ...file, path: join(to, relative(from, filesIn(staged)), file.path) })),
+      files.map((file) => ({ ...file, path: join(to, relative(from, getRevisionFilesFolder(staged)), file.path) })),
     );
     try {
-      await makeFolders(dirname(to));
+      await createFoldersDurably(dirname(to));
       await rename(from, to);
       await syncPath(dirname(to));
       reveal();
@@ -288,15 +297,15 @@ export class BundleInstaller implements Part {
   /**
    * Deletes a bundle's installed files and record. `hasOwnLines` is false if its data table lines were never written.
    */
-  private async uninstall(bundle: HeldBundle, hasOwnLines: boolean): Promise<void> {
+  private async uninstall(bundle: LocalBundle, hasOwnLines: boolean): Promise<void> {
     const { local, held } = this.deps;
     const { installed } = bundle;
     if (installed) {
-      if (installed.data && hasOwnLines) removeLines(local, installed.data);
+      if (installed.data && hasOwnLines) removeDataTableLines(local, installed.data);
       const [folder, aside] = [this.folderOf(installed), join(this.getStagingFolder(bundle), 'removed')];
       // Rename before deleting, so that a crash cannot leave a wrapper without its scripts.
       if (existsSync(folder)) {
-        await makeFolders(dirname(aside));
+        await createFoldersDurably(dirname(aside));
         await rename(folder, aside);
         await syncPath(dirname(folder));
       }
@@ -307,13 +316,15 @@ export class BundleInstaller implements Part {
     await held.delete(bundle);
   }
 
-  private isInPlace({ installed }: HeldBundle): boolean {
+  private isInPlace({ installed }: LocalBundle): boolean {
     if (installed === undefined) return true;
-    return existsSync(this.folderOf(installed)) && (!installed.data || hasLines(this.deps.local, installed.data));
+    return (
+      existsSync(this.folderOf(installed)) && (!installed.data || hasDataTableLines(this.deps.local, installed.data))
+    );
   }
 
   private async discardAbandoned(): Promise<void> {
-    const roots = Object.values(BUNDLE_STAGING).map((folder) => join(this.options.dataFolder, folder));
+    const roots = Object.values(BUNDLE_STAGING_FOLDERS).map((folder) => join(this.options.dataFolder, folder));
     for (const root of roots.filter((one) => existsSync(one))) {
       for (const folder of (await readdir(root)).map((name) => join(root, name))) {
         const ageMs = this.deps.clock.now() - (await stat(folder)).mtimeMs;
@@ -331,6 +342,6 @@ export class BundleInstaller implements Part {
   }
 
   private getStagingFolder({ id, name }: BundleSummary): string {
-    return join(this.options.dataFolder, BUNDLE_STAGING[name.startsWith('data:') ? 'data' : 'code'], id);
+    return join(this.options.dataFolder, BUNDLE_STAGING_FOLDERS[name.startsWith('data:') ? 'data' : 'code'], id);
   }
 }

@@ -1,16 +1,16 @@
 /** The parts of the node's toolbox and data tables that publishing and installing use. */
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
 import type { DataTables, DataTablesOptions } from '../../toolbox/data-tables/data-tables.js';
 import type { EnvironmentOutcome } from '../../toolbox/requirements/conda-create.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { createToolbox, type ToolboxDeps, type ToolboxOptions } from '../../toolbox/toolbox.js';
 
-export interface LocalTools {
+export interface LocalToolboxAccess {
   datatypes: ToolboxDeps['datatypes'];
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'reload'>;
   tables: DataTables;
-  capabilities: Pick<Capabilities, 'references' | 'refresh'>;
+  capabilities: Pick<ToolCapabilities, 'references' | 'refresh'>;
   /** The folder of installed tools. */
   toolsFolder: string;
   /** Returns the configured tool folders (`tools.folders`). */
@@ -20,8 +20,8 @@ export interface LocalTools {
 }
 
 /** Loads wrappers without adding them to the node's toolbox. */
-export function loadTools(
-  { datatypes }: Pick<LocalTools, 'datatypes'>,
+export function loadTemporaryToolbox(
+  { datatypes }: Pick<LocalToolboxAccess, 'datatypes'>,
   places: Pick<ToolboxOptions, 'folders' | 'repositories'>,
 ): Promise<Toolbox> {
   return createToolbox({ datatypes, log: silentLogger }, { ...places, bundled: false });

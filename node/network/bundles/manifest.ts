@@ -5,11 +5,11 @@
  */
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../../protocol/blobs/manifest.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { BundleSummary } from '../../../protocol/trust/bundle.js';
 import { repositoryRecord } from '../../toolbox/shed/installed.js';
-import { originOf } from '../../toolbox/shed/names.js';
+import { tryParseShedOrigin } from '../../toolbox/shed/names.js';
 import { bundleErrors } from './errors.js';
 import { bundleNames } from './names.js';
 
@@ -56,9 +56,12 @@ const manifestSchema = z.discriminatedUnion('kind', [
     kind: z.literal('repository'),
     repository: repositoryRecord
       .omit({ installedAt: true, fetchedBy: true, section: true })
-      .refine(({ shed, needs }) => [shed, ...needs.map((need) => need.shed)].every((one) => originOf(one) === one), {
-        error: 'must name each Tool Shed by its origin',
-      }),
+      .refine(
+        ({ shed, needs }) => [shed, ...needs.map((need) => need.shed)].every((one) => tryParseShedOrigin(one) === one),
+        {
+          error: 'must name each Tool Shed by its origin',
+        },
+      ),
     files,
   }),
   z.strictObject({
@@ -74,10 +77,10 @@ const manifestSchema = z.discriminatedUnion('kind', [
   }),
 ]);
 export type BundleManifest = z.output<typeof manifestSchema>;
-export type DataManifest = Extract<BundleManifest, { kind: 'data' }>;
-export type CodeManifest = Exclude<BundleManifest, DataManifest>;
+export type DataBundleManifest = Extract<BundleManifest, { kind: 'data' }>;
+export type CodeBundleManifest = Exclude<BundleManifest, DataBundleManifest>;
 
-export function summarize(manifest: BundleManifest): Pick<BundleSummary, 'name' | 'bytes' | 'isCode'> {
+export function summarizeBundleManifest(manifest: BundleManifest): Pick<BundleSummary, 'name' | 'bytes' | 'isCode'> {
   const total = (counted: Iterable<{ size: number }>) => [...counted].reduce((sum, { size }) => sum + size, 0);
   if (manifest.kind === 'data') {
     // Equal data files are hard links to one copy.
@@ -95,7 +98,7 @@ export function summarize(manifest: BundleManifest): Pick<BundleSummary, 'name' 
  * Whether a data bundle has executable files or shell syntax. Wrappers put table fields into commands unescaped, so
  * such a bundle needs the same consent as code.
  */
-function hasExecutableContent({ lines, files }: DataManifest): boolean {
+function hasExecutableContent({ lines, files }: DataBundleManifest): boolean {
   const texts = [...lines.flat(), ...files].map((one) => (typeof one === 'string' ? one : one.path));
   return files.some(({ isExecutable }) => isExecutable) || texts.some((one) => /['"`$;|&<>\\]/.test(one));
 }
@@ -104,9 +107,9 @@ function hasExecutableContent({ lines, files }: DataManifest): boolean {
  * Validates a bundle manifest. `refuse` creates the error, because the publisher and the receiver report different
  * ones.
  */
-export function checkManifest(value: unknown, refuse: (reason: string) => Error): BundleManifest {
-  const { data, problem } = check(manifestSchema, value);
-  if (problem !== undefined) throw refuse(sentenceOf(problem));
+export function validateBundleManifest(value: unknown, refuse: (reason: string) => Error): BundleManifest {
+  const { data, problem } = validateWithSchema(manifestSchema, value);
+  if (problem !== undefined) throw refuse(formatSchemaProblem(problem));
   const reason = filesProblem(data) ?? (data.kind === 'data' ? lineProblem(data) : undefined);
   if (reason !== undefined) throw refuse(reason);
   return data;
@@ -116,7 +119,7 @@ export function checkManifest(value: unknown, refuse: (reason: string) => Error)
  * Parses a fetched manifest and checks that it matches the signed summary, on which consent and budget were decided.
  * @throws `bundle/invalid`
  */
-export function readManifest(json: string, signed: BundleSummary): BundleManifest {
+export function parseBundleManifest(json: string, signed: BundleSummary): BundleManifest {
   const refuse = (reason: string) => bundleErrors('invalid', { name: signed.name, reason });
   let value: unknown;
   try {
@@ -124,8 +127,8 @@ export function readManifest(json: string, signed: BundleSummary): BundleManifes
   } catch {
     throw refuse('its manifest is not JSON');
   }
-  const manifest = checkManifest(value, refuse);
-  const { name, bytes, isCode } = summarize(manifest);
+  const manifest = validateBundleManifest(value, refuse);
+  const { name, bytes, isCode } = summarizeBundleManifest(manifest);
   if (name !== signed.name || bytes !== signed.bytes || isCode !== signed.isCode) {
     throw refuse('its manifest does not have the name, size or kind that was signed');
   }
@@ -133,14 +136,14 @@ export function readManifest(json: string, signed: BundleSummary): BundleManifes
 }
 
 /** Returns all ancestor folders of the paths, each after its parent. */
-export function foldersOf(paths: readonly { path: string }[]): Set<string> {
+export function listAncestorFolders(paths: readonly { path: string }[]): Set<string> {
   const folders = new Set<string>();
   for (const { path } of paths) for (const { index } of path.matchAll(/\//g)) folders.add(path.slice(0, index));
   return folders;
 }
 
 function filesProblem(manifest: BundleManifest): string | undefined {
-  const taken = foldersOf(manifest.files);
+  const taken = listAncestorFolders(manifest.files);
   if (taken.size > FILES_MAX) return `it has more than ${FILES_MAX} folders`;
   const sizes = new Map<string, number>();
   for (const { path, blob, size } of manifest.files) {
@@ -149,10 +152,12 @@ function filesProblem(manifest: BundleManifest): string | undefined {
     taken.add(path);
     sizes.set(blob, size);
   }
-  return manifest.kind !== 'data' && summarize(manifest).bytes > CODE_BYTES_MAX ? 'it is larger than 2 GiB' : undefined;
+  return manifest.kind !== 'data' && summarizeBundleManifest(manifest).bytes > CODE_BYTES_MAX
+    ? 'it is larger than 2 GiB'
+    : undefined;
 }
 
-function lineProblem({ columns, lines, key }: DataManifest): string | undefined {
+function lineProblem({ columns, lines, key }: DataBundleManifest): string | undefined {
   if (lines.some(({ length }) => columns.some(([, index]) => index >= length))) {
     return 'a line has fewer fields than the table has columns';
   }

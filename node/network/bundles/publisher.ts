@@ -1,21 +1,21 @@
 /** Publishes a local tool, repository or reference data as a signed bundle. Files are hashed in place, not copied. */
 import { stat } from 'node:fs/promises';
-import { manifestId } from '../../../protocol/blobs/manifest.js';
-import { hashAll } from '../../../protocol/blobs/recover.js';
+import { computeBlobId } from '../../../protocol/blobs/manifest.js';
+import { hashBlobContent } from '../../../protocol/blobs/recover.js';
 import type { BundleSummary } from '../../../protocol/trust/bundle.js';
 import { BUNDLE_MANIFEST_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { bundleErrors } from './errors.js';
-import { type HashedFile, type HeldBundle, type HeldBundles, hashInPlace } from './held.js';
-import type { OnProgress } from './installer.js';
-import { checkManifest, summarize } from './manifest.js';
-import type { Draft, Source } from './sources.js';
+import { type HashedFile, hashFileInPlace, type LocalBundle, type LocalBundleStore } from './held.js';
+import type { BundleProgressListener } from './installer.js';
+import { summarizeBundleManifest, validateBundleManifest } from './manifest.js';
+import type { BundleDraft, BundleSource } from './sources.js';
 
-export interface PublisherDeps {
-  held: HeldBundles;
-  sign(summary: BundleSummary): HeldBundle['signatures'][number];
+export interface BundlePublisherDeps {
+  held: LocalBundleStore;
+  sign(summary: BundleSummary): LocalBundle['signatures'][number];
 }
 
-export async function sizeOfDraft({ files }: Draft): Promise<number> {
+export async function getBundleDraftSize({ files }: BundleDraft): Promise<number> {
   let bytes = 0;
   for (const file of files.values()) bytes += (await stat(file)).size;
   return bytes;
@@ -25,12 +25,12 @@ export async function sizeOfDraft({ files }: Draft): Promise<number> {
  * Signs and records a bundle for `source`, or countersigns it if it was installed from another node.
  * @throws `bundle/unpublishable`, `bundle/changed`
  */
-export async function publish(
-  { held, sign }: PublisherDeps,
-  source: Source,
-  onProgress: OnProgress,
+export async function publishBundle(
+  { held, sign }: BundlePublisherDeps,
+  source: BundleSource,
+  onProgress: BundleProgressListener,
   signal: AbortSignal,
-): Promise<HeldBundle> {
+): Promise<LocalBundle> {
   const { name } = source;
   const earlier = held.all().filter((one) => one.name === name && one.state === 'ready');
   const installed = earlier.find((one) => one.installed);
@@ -49,17 +49,21 @@ export async function publish(
   return bundle;
 }
 
-async function buildManifest({ name, draft: makeDraft }: Source, onProgress: OnProgress, signal: AbortSignal) {
+async function buildManifest(
+  { name, draft: makeDraft }: BundleSource,
+  onProgress: BundleProgressListener,
+  signal: AbortSignal,
+) {
   const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
   const draft = await makeDraft();
-  const progress = { name, doneBytes: 0, totalBytes: await sizeOfDraft(draft) };
+  const progress = { name, doneBytes: 0, totalBytes: await getBundleDraftSize(draft) };
   const onBytes = (bytes: number) => {
     progress.doneBytes += bytes;
     onProgress(progress);
   };
   const hashed = new Map<string, HashedFile>();
   for (const [path, file] of [...draft.files].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    hashed.set(path, await hashInPlace(file, signal, onBytes));
+    hashed.set(path, await hashFileInPlace(file, signal, onBytes));
   }
   const head = await draft.head(signal);
   const files = [];
@@ -68,11 +72,11 @@ async function buildManifest({ name, draft: makeDraft }: Source, onProgress: OnP
     if (now.mtimeMs !== mtimeMs || now.size !== size) throw refuse(`${file} changed while it was read`);
     files.push({ path, blob, size, isExecutable: head.kind !== 'data' && (now.mode & 0o100) !== 0 });
   }
-  const manifest = checkManifest({ ...head, files }, refuse);
+  const manifest = validateBundleManifest({ ...head, files }, refuse);
   const json = JSON.stringify(manifest);
   const manifestBytes = Buffer.byteLength(json);
   if (manifestBytes > BUNDLE_MANIFEST_BYTES_MAX) throw refuse('its list of files is too long');
-  const summary = { ...summarize(manifest), id: await blobIdOf(Buffer.from(json)), manifestBytes };
+  const summary = { ...summarizeBundleManifest(manifest), id: await blobIdOf(Buffer.from(json)), manifestBytes };
   return { summary, json, hashed: [...hashed.values()] };
 }
 
@@ -80,5 +84,5 @@ async function blobIdOf(bytes: Buffer): Promise<string> {
   const read = async (target: Uint8Array, offset: number, length: number, position: number) => ({
     bytesRead: bytes.copy(target, offset, position, position + length),
   });
-  return manifestId((await hashAll({ read }, bytes.length)).manifest);
+  return computeBlobId((await hashBlobContent({ read }, bytes.length)).manifest);
 }

@@ -1,9 +1,9 @@
 /** Decides which bundles a subscription installs. */
 import { z } from 'zod';
-import { inBytes } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import type { BundleSummary } from '../../../protocol/trust/bundle.js';
 
-export const subscriptionSchema = z.object({
+export const bundleSubscriptionSchema = z.object({
   institution: z.string(),
   budgetBytes: z.number(),
   allowCode: z.boolean(),
@@ -11,14 +11,14 @@ export const subscriptionSchema = z.object({
   /** The ids of bundles that the administrator removed, which the subscription must not reinstall. */
   removed: z.array(z.string()),
 });
-export type Subscription = z.output<typeof subscriptionSchema>;
+export type BundleSubscription = z.output<typeof bundleSubscriptionSchema>;
 
 /**
  * Returns the reason for each candidate bundle that the subscription skips, by id. Earlier candidates get the budget
  * first; one that does not fit does not block smaller ones.
  */
-export function refusalsOf(
-  { budgetBytes, allowCode, removed }: Subscription,
+export function getBundleSkipReasons(
+  { budgetBytes, allowCode, removed }: BundleSubscription,
   usedBytes: number,
   candidates: Iterable<Pick<BundleSummary, 'id' | 'bytes' | 'isCode'>>,
 ): Map<string, string> {
@@ -31,7 +31,7 @@ export function refusalsOf(
     else if (bytes > left) {
       refusals.set(
         id,
-        `The bundle needs ${inBytes(bytes)}, but the subscription's budget has only ${inBytes(left)} left.`,
+        `The bundle needs ${formatBytes(bytes)}, but the subscription's budget has only ${formatBytes(left)} left.`,
       );
     } else left -= bytes;
   }

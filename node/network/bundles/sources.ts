@@ -5,25 +5,30 @@
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse, relative } from 'node:path';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
-import { filesOfLine, LINE_ENTRIES_MAX, type Line, linesByKey } from '../../toolbox/data-tables/line-files.js';
-import { SAMPLE_NAME } from '../../toolbox/data-tables/sample-tables.js';
+import {
+  type DataTableRow,
+  groupRowsByKey,
+  listTableRowFiles,
+  TABLE_ROW_FILES_MAX,
+} from '../../toolbox/data-tables/line-files.js';
+import { SAMPLE_TABLE_CONFIG_NAME } from '../../toolbox/data-tables/sample-tables.js';
 import { type InstalledRepository, ShedFolder } from '../../toolbox/shed/installed.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
-import { digestedFiles } from '../../toolbox/tool-digest.js';
-import { commonFolder, filesBelow, planFile } from '../../toolbox/wrapper/install.js';
-import { importBoundary, outside } from '../../toolbox/wrapper/sources.js';
+import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
+import { findCommonParentFolder, listInstallableFiles, planWrapperInstall } from '../../toolbox/wrapper/install.js';
+import { getImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { isWrapperName } from '../../toolbox/wrapper/tool-folder.js';
 import { bundleErrors } from './errors.js';
-import { type LocalTools, loadTools } from './local-tools.js';
-import type { BundleManifest, DataManifest } from './manifest.js';
+import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
+import type { BundleManifest, DataBundleManifest } from './manifest.js';
 import { bundleNames } from './names.js';
 
 type WithoutFiles<M> = M extends unknown ? Omit<M, 'files'> : never;
 
-export interface Draft {
+export interface BundleDraft {
   /** Maps each path in the bundle to the file on this machine. */
   files: Map<string, string>;
   /**
@@ -33,7 +38,7 @@ export interface Draft {
   head(signal: AbortSignal): Promise<WithoutFiles<BundleManifest>>;
 }
 
-export interface Source {
+export interface BundleSource {
   name: string;
   /** Other names that select this source. A repository can be selected by any of its tools. */
   aliases: string[];
@@ -43,12 +48,12 @@ export interface Source {
    * Collects the files that the bundle would contain.
    * @throws `bundle/unpublishable`
    */
-  draft(): Promise<Draft>;
+  draft(): Promise<BundleDraft>;
 }
 
 const TEST_DATA = /(?:^|\/)test[-_]data\//;
 
-export async function sourcesOf(local: LocalTools): Promise<Source[]> {
+export async function listBundleSources(local: LocalToolboxAccess): Promise<BundleSource[]> {
   const tools = local.toolbox.tools();
   const repositories = await new ShedFolder(local.toolsFolder).all();
   const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
@@ -58,11 +63,13 @@ export async function sourcesOf(local: LocalTools): Promise<Source[]> {
     ...tools
       .filter((tool) => !tool.bundled && !tool.repository && isAbsolute(tool.file))
       .map((tool) => toolSource(local, tool)),
-    ...tables.flatMap((table) => [...linesByKey(table)].map(([key, lines]) => dataSource(local, table, key, lines))),
+    ...tables.flatMap((table) =>
+      [...groupRowsByKey(table)].map(([key, lines]) => dataSource(local, table, key, lines)),
+    ),
   ];
 }
 
-function repositorySource(installed: InstalledRepository, tools: readonly Tool[]): Source {
+function repositorySource(installed: InstalledRepository, tools: readonly Tool[]): BundleSource {
   const { shed, owner, name, revision, number, needs, files: folder } = installed;
   const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
   return {
@@ -72,7 +79,7 @@ function repositorySource(installed: InstalledRepository, tools: readonly Tool[]
     ),
     dependencies: needs.map(bundleNames.repository),
     draft: async () => ({
-      files: await codeFiles(bundleNames.repository(installed), await filesBelow(folder), folder, folder),
+      files: await codeFiles(bundleNames.repository(installed), await listInstallableFiles(folder), folder, folder),
       head: async () => ({ kind: 'repository', repository: { shed, owner, name, revision, number, needs } }),
     }),
   };
@@ -82,22 +89,22 @@ function repositorySource(installed: InstalledRepository, tools: readonly Tool[]
  * Returns the bundle source for one tool: the files that `tool install` would copy and that its scripts name, without
  * unrelated tools.
  */
-function toolSource(local: LocalTools, tool: Tool): Source {
+function toolSource(local: LocalToolboxAccess, tool: Tool): BundleSource {
   const name = bundleNames.tool(tool);
-  const draft = async (): Promise<Draft> => {
+  const draft = async (): Promise<BundleDraft> => {
     const folder = dirname(tool.file);
-    const plan = await planFile(tool.file);
+    const plan = await planWrapperInstall(tool.file);
     const managerFiles = tool.dataManager ? [folder, dirname(folder)].flatMap(managerFilesIn) : [];
-    const required = new Set([tool.file, ...digestedFiles(tool), ...managerFiles]);
+    const required = new Set([tool.file, ...listToolDigestFiles(tool), ...managerFiles]);
     const paths = new Set([...required, ...plan.files.filter((file) => !TEST_DATA.test(relative(folder, file)))]);
     const tools = [tool];
     const wrappers = [...paths].filter((file) => file !== tool.file && isWrapperName(basename(file)));
-    for (const other of (await loadTools(local, { folders: wrappers })).tools()) {
+    for (const other of (await loadTemporaryToolbox(local, { folders: wrappers })).tools()) {
       // The install plan includes another XML wrapper only if this tool imports that wrapper's macros.
       if (required.has(other.file) || other.file.endsWith('.xml')) tools.push(other);
       else paths.delete(other.file);
     }
-    const base = commonFolder([...paths]);
+    const base = findCommonParentFolder([...paths]);
     return {
       files: await codeFiles(name, [...paths], base, getImportRoot(local, tool.file)),
       head: async () => ({ kind: 'tool', tools: tools.map(({ id, version }) => ({ id, version })) }),
@@ -107,14 +114,16 @@ function toolSource(local: LocalTools, tool: Tool): Source {
 }
 
 /** Returns the folder within which the toolbox lets the wrapper import files. */
-function getImportRoot({ toolsFolder, toolFolders }: LocalTools, wrapper: string): string {
-  if (!outside(toolsFolder, wrapper)) return toolsFolder;
-  const configured = toolFolders().find((one) => !outside(one, dirname(wrapper)));
-  return importBoundary(configured ?? dirname(wrapper), 'folder');
+function getImportRoot({ toolsFolder, toolFolders }: LocalToolboxAccess, wrapper: string): string {
+  if (!isOutsideFolder(toolsFolder, wrapper)) return toolsFolder;
+  const configured = toolFolders().find((one) => !isOutsideFolder(one, dirname(wrapper)));
+  return getImportRootFolder(configured ?? dirname(wrapper), 'folder');
 }
 
 function managerFilesIn(folder: string): string[] {
-  return ['data_manager_conf.xml', SAMPLE_NAME].map((name) => join(folder, name)).filter((file) => existsSync(file));
+  return ['data_manager_conf.xml', SAMPLE_TABLE_CONFIG_NAME]
+    .map((name) => join(folder, name))
+    .filter((file) => existsSync(file));
 }
 
 /**
@@ -126,25 +135,30 @@ async function codeFiles(
   files: readonly string[],
   base: string,
   boundary: string,
-): Promise<Draft['files']> {
+): Promise<BundleDraft['files']> {
   const real = await realpath(boundary);
   for (const file of files) {
-    if (outside(real, await realpath(file))) {
+    if (isOutsideFolder(real, await realpath(file))) {
       throw bundleErrors('unpublishable', { name, reason: `${file} resolves to a path outside its tool folder` });
     }
   }
   return new Map(files.map((file) => [relative(base, file), file]));
 }
 
-function dataSource({ capabilities }: LocalTools, table: DataTable, key: string, given: readonly Line[]): Source {
+function dataSource(
+  { capabilities }: LocalToolboxAccess,
+  table: DataTable,
+  key: string,
+  given: readonly DataTableRow[],
+): BundleSource {
   const name = bundleNames.data(table.name, key);
   const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
-  const draft = async (): Promise<Draft> => {
-    const files: Draft['files'] = new Map();
-    const lines: DataManifest['lines'] = [];
+  const draft = async (): Promise<BundleDraft> => {
+    const files: BundleDraft['files'] = new Map();
+    const lines: DataBundleManifest['lines'] = [];
     for (const [index, line] of given.entries()) {
-      const found = await filesOfLine(table, line);
-      if (found === undefined) throw refuse(`it has more than ${LINE_ENTRIES_MAX} files`);
+      const found = await listTableRowFiles(table, line);
+      if (found === undefined) throw refuse(`it has more than ${TABLE_ROW_FILES_MAX} files`);
       const fields = line.map((field, column) => {
         if (!isAbsolute(field)) return field;
         const own = found.filter((file) => file.column === column).map(({ path }) => path);
@@ -156,8 +170,8 @@ function dataSource({ capabilities }: LocalTools, table: DataTable, key: string,
       });
       lines.push(fields);
     }
-    const head: Draft['head'] = async (signal) => {
-      const digest = await orAborted(capabilities.references.digestOf({ table: table.name, key }), signal);
+    const head: BundleDraft['head'] = async (signal) => {
+      const digest = await raceWithAbortSignal(capabilities.references.digestOf({ table: table.name, key }), signal);
       if (digest === undefined) throw refuse('its files cannot be read');
       return { kind: 'data', table: table.name, key, digest, columns: [...table.columns], lines };
     };

@@ -2,22 +2,27 @@
  * Installs the bundles of subscribed institutions, one at a time. Publishers offer new bundles immediately. Offers can
  * be missed, so members are also queried when they come online and every ten minutes. Idle if there is no subscription.
  */
-import type { OfferMode, OfferResponse } from '../../../protocol/calls/bundles.js';
+import type { BundleOfferMode, BundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { Publication } from '../../../protocol/trust/bundle.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { PublishedBundle } from '../../../protocol/trust/bundle.js';
 import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
-import type { AvailableBundle, BundlePeer, BundlePeers, Discovery } from './discovery.js';
-import type { HeldBundle, HeldBundles } from './held.js';
-import { type BundleInstaller, type Installation, isRefusal, type OnProgress } from './installer.js';
-import { refusalsOf, type Subscription, subscriptionSchema } from './selection.js';
+import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeers } from './discovery.js';
+import type { LocalBundle, LocalBundleStore } from './held.js';
+import {
+  type BundleInstaller,
+  type BundleInstallResult,
+  type BundleProgressListener,
+  isPermanentInstallError,
+} from './installer.js';
+import { type BundleSubscription, bundleSubscriptionSchema, getBundleSkipReasons } from './selection.js';
 
 const SEARCH_MS = 10 * 60_000;
 /** Polling interval while this node drains. A drain can be cancelled, and no event reports that. */
@@ -28,7 +33,7 @@ const FAILURES_MAX = 5;
 
 interface Candidate {
   bundle: AvailableBundle;
-  done?: Installation;
+  done?: BundleInstallResult;
   error?: string;
   isRefused?: boolean;
   failures: number;
@@ -40,20 +45,20 @@ export interface SubscribedBundle {
   id: string;
   name: string;
   bytes: number;
-  state: Installation['state'] | 'waiting' | 'skipped';
+  state: BundleInstallResult['state'] | 'waiting' | 'skipped';
   notes: string[];
 }
 
-export interface SubscriptionStatus extends Omit<Subscription, 'removed'> {
+export interface SubscriptionStatus extends Omit<BundleSubscription, 'removed'> {
   usedBytes: number;
   bundles: SubscribedBundle[];
 }
 
-export interface SubscriptionsDeps {
+export interface BundleSubscriberDeps {
   store: Pick<Store, 'iterate' | 'commit'>;
-  held: Pick<HeldBundles, 'all' | 'get'>;
+  held: Pick<LocalBundleStore, 'all' | 'get'>;
   installer: Pick<BundleInstaller, 'install' | 'abandon' | 'problemOf'>;
-  discovery: Pick<Discovery, 'search' | 'isRevoked'>;
+  discovery: Pick<BundleDiscovery, 'search' | 'isRevoked'>;
   peers: Pick<BundlePeers, 'list' | 'onChange'>;
   /** Whether this node is serving, as opposed to draining. */
   isServing(): boolean;
@@ -62,31 +67,31 @@ export interface SubscriptionsDeps {
 }
 
 interface ActiveSubscription {
-  subscription: Subscription;
+  subscription: BundleSubscription;
   candidates: Map<string, Candidate>;
   /** Aborts the current download when the administrator changes or removes the subscription. */
   cancel: AbortController;
 }
 
-export class Subscriptions implements Part {
-  readonly progress = new Listeners<Parameters<OnProgress>[0]>();
+export class BundleSubscriber implements LifecycleService {
+  readonly progress = new Listeners<Parameters<BundleProgressListener>[0]>();
   private readonly followed = new Map<string, ActiveSubscription>();
   private readonly changes = new Listeners();
-  private readonly background: Background;
-  private readonly installing: Wakeup;
-  private readonly searching: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly installing: WakeupSignal;
+  private readonly searching: WakeupSignal;
   private current: { id: string; doneBytes: number } | undefined;
   private release = () => {};
 
-  constructor(private readonly deps: SubscriptionsDeps) {
-    this.background = new Background(deps);
-    this.installing = new Wakeup(deps.clock);
-    this.searching = new Wakeup(deps.clock);
+  constructor(private readonly deps: BundleSubscriberDeps) {
+    this.background = new BackgroundTasks(deps);
+    this.installing = new WakeupSignal(deps.clock);
+    this.searching = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
     for await (const [, value] of this.deps.store.iterate(NODE_NAMESPACE.subscriptions)) {
-      this.follow(subscriptionSchema.parse(readJson(value)));
+      this.follow(bundleSubscriptionSchema.parse(readJson(value)));
     }
     this.release = this.deps.peers.onChange(() => this.searching.wake());
     this.background.run('looking for subscribed bundles', (signal) => this.runSearchLoop(signal));
@@ -103,7 +108,7 @@ export class Subscriptions implements Part {
    * Saves a subscription, replacing any earlier one to the institution. `found` lists the bundles that members have
    * now.
    */
-  async subscribe(terms: Omit<Subscription, 'removed'>, found: readonly AvailableBundle[]): Promise<void> {
+  async subscribe(terms: Omit<BundleSubscription, 'removed'>, found: readonly AvailableBundle[]): Promise<void> {
     const subscription = { ...terms, removed: this.followed.get(terms.institution)?.subscription.removed ?? [] };
     await this.save(subscription);
     this.follow(subscription);
@@ -124,7 +129,7 @@ export class Subscriptions implements Part {
   }
 
   /** Prevents all subscriptions from reinstalling a bundle that the administrator removes. */
-  async exclude({ id }: HeldBundle): Promise<void> {
+  async exclude({ id }: LocalBundle): Promise<void> {
     for (const followed of this.followed.values()) {
       const removed = [...new Set([...followed.subscription.removed, id])].slice(-BUNDLES_MAX);
       await this.save({ ...followed.subscription, removed });
@@ -154,13 +159,17 @@ export class Subscriptions implements Part {
   }
 
   /** Responds to a member that offers verified bundles. An offer installs only what a subscription already allows. */
-  async respond(offered: readonly Publication[], mode: OfferMode, peer: string): Promise<OfferResponse> {
+  async respond(
+    offered: readonly PublishedBundle[],
+    mode: BundleOfferMode,
+    peer: string,
+  ): Promise<BundleOfferResponse> {
     const { held, installer, isServing } = this.deps;
     if (!isServing()) return { bundles: [], receivedBytes: 0 };
     const available = offered.map((one) => ({ ...one, holders: new Set([peer]) }));
     if (mode !== 'preview') this.addCandidates(available, mode === 'offer');
     const known = [...this.followed.values()].flatMap((followed) => this.getStatus(followed, available).bundles);
-    const bundles: OfferResponse['bundles'] = [];
+    const bundles: BundleOfferResponse['bundles'] = [];
     for (const id of new Set(offered.map((one) => one.id))) {
       const own = known.filter((one) => one.id === id);
       const record = held.get(id);
@@ -173,18 +182,18 @@ export class Subscriptions implements Part {
     return { bundles, receivedBytes: this.current?.doneBytes ?? 0 };
   }
 
-  private follow(subscription: Subscription): void {
+  private follow(subscription: BundleSubscription): void {
     this.followed.get(subscription.institution)?.cancel.abort(new Error('the subscription has changed'));
     this.followed.set(subscription.institution, { subscription, candidates: new Map(), cancel: new AbortController() });
   }
 
-  private save(subscription: Subscription): Promise<void> {
+  private save(subscription: BundleSubscription): Promise<void> {
     const value = JSON.stringify(subscription);
     return this.deps.store.commit([{ ns: NODE_NAMESPACE.subscriptions, key: subscription.institution, value }]);
   }
 
   /**
-   * Adds installation candidates, smallest first so that tools do not wait behind a genome. `isAnew` resets earlier
+   * Adds installation candidates, smallest first so that tools do not wait behind a genome. `resetAttempts` resets earlier
    * attempts.
    */
   private addCandidates(bundles: readonly AvailableBundle[], resetAttempts = false): void {
@@ -214,7 +223,7 @@ export class Subscriptions implements Part {
     open.sort((a, b) => Number(a.failures >= FAILURES_MAX) - Number(b.failures >= FAILURES_MAX));
     const paid = held.all().filter(({ installed }) => installed?.subscription === institution);
     const usedBytes = paid.reduce((sum, { bytes }) => sum + bytes, 0);
-    const refusals = refusalsOf(
+    const refusals = getBundleSkipReasons(
       subscription,
       usedBytes,
       open.map(({ bundle }) => bundle),
@@ -267,7 +276,7 @@ export class Subscriptions implements Part {
       }
       for (const member of due) {
         const failures = silent.includes(member) ? (queried.get(member.peer)?.failures ?? 0) + 1 : 0;
-        const pauseMs = failures > 0 ? pauseAfter(failures, RETRY) : SEARCH_MS;
+        const pauseMs = failures > 0 ? getExponentialDelayMs(failures, RETRY) : SEARCH_MS;
         queried.set(member.peer, { nextAt: clock.monotonic() + pauseMs, failures });
       }
       const waitMs = Math.max(0, Math.min(...watched.map(nextAt)) - clock.monotonic());
@@ -334,9 +343,9 @@ export class Subscriptions implements Part {
     } catch (error) {
       if (cancel.signal.aborted) return;
       candidate.error = describeError(error);
-      candidate.isRefused = isRefusal(error);
+      candidate.isRefused = isPermanentInstallError(error);
       candidate.failures += 1;
-      candidate.retryAt = clock.monotonic() + pauseAfter(candidate.failures, RETRY);
+      candidate.retryAt = clock.monotonic() + getExponentialDelayMs(candidate.failures, RETRY);
       log.warn({ bundle: bundle.id, reason: candidate.error }, 'failed to install a subscribed bundle');
     } finally {
       this.current = undefined;

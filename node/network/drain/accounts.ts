@@ -5,18 +5,23 @@
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type AccountUploads, handOver, type LeavingHomes, stay } from '../homes/hand-over.js';
-import { whileAnnounced } from './announce.js';
+import {
+  type AccountHandoverControl,
+  handOverAccount,
+  reopenAfterFailedHandover,
+  type UploadHandoverControl,
+} from '../homes/hand-over.js';
+import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
-import type { Handover } from './handover.js';
-import type { Drainable, StepContext, StepResult } from './part.js';
+import type { CoordinatorDrainApi } from './handover.js';
+import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
-export interface AccountsDeps {
+export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: LeaseSource & { accounts(): string[] };
-  homes: LeavingHomes;
-  uploads: AccountUploads;
-  handover: Pick<Handover, 'rehome' | 'reachable'>;
+  homes: AccountHandoverControl;
+  uploads: UploadHandoverControl;
+  handover: Pick<CoordinatorDrainApi, 'rehome' | 'reachable'>;
   /** Lists the accounts that the directory assigns to this node, including any that this node does not know of. */
   assigned: () => AsyncIterable<string>;
   /** Closes the failed-over accounts that this node serves as a temporary home. */
@@ -24,7 +29,7 @@ export interface AccountsDeps {
   logger: Logger;
 }
 
-export class AccountsStep implements Drainable {
+export class AccountsDrainStep implements NodeDrainStep {
   readonly name = 'accounts';
   readonly say = 'handing accounts over to their new homes';
   /**
@@ -33,17 +38,17 @@ export class AccountsStep implements Drainable {
    */
   private readonly locals = new Set<string>();
 
-  constructor(private readonly deps: AccountsDeps) {}
+  constructor(private readonly deps: AccountsDrainStepDeps) {}
 
-  run(context: StepContext): Promise<StepResult> {
-    return whileAnnounced(async () => {
+  run(context: DrainStepContext): Promise<DrainStepResult> {
+    return runOrReannounceDrain(async () => {
       await this.handOver(context);
       return undefined;
     });
   }
 
   async undo(): Promise<void> {
-    for (const account of this.locals) stay(this.deps, account);
+    for (const account of this.locals) reopenAfterFailedHandover(this.deps, account);
     this.locals.clear();
   }
 
@@ -56,7 +61,7 @@ export class AccountsStep implements Drainable {
    * Hands every account over to a new home.
    * @throws `drain/away`, or `drain/accounts-stay` if some handovers failed
    */
-  async handOver({ signal, report }: StepContext): Promise<void> {
+  async handOver({ signal, report }: DrainStepContext): Promise<void> {
     await this.deps.closeGuests?.(signal);
     const waiting = await this.listHomedAccounts();
     let left = waiting.length;
@@ -107,7 +112,7 @@ export class AccountsStep implements Drainable {
     if (!handover.reachable()) throw drainErrors('away');
     try {
       const rehome = (id: string, limit: AbortSignal) => handover.rehome(id, limit);
-      const { home, epoch, reasons } = await handOver(this.deps, account, rehome, signal);
+      const { home, epoch, reasons } = await handOverAccount(this.deps, account, rehome, signal);
       logger.info({ account, home, epoch, reasons }, 'an account was handed over');
     } catch (error) {
       if (isDomainError(error, 'directory/not-found') && (await this.isLocal(account))) {
@@ -115,7 +120,7 @@ export class AccountsStep implements Drainable {
         logger.warn({ account }, 'account is not in the directory and stays on this node');
         return;
       }
-      stay(this.deps, account);
+      reopenAfterFailedHandover(this.deps, account);
       throw error;
     }
   }

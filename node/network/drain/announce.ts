@@ -4,16 +4,16 @@
  */
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { DrainGate } from './gate.js';
-import type { Handover } from './handover.js';
-import type { Drainable, StepContext, StepResult } from './part.js';
+import type { CoordinatorDrainApi } from './handover.js';
+import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
-export class AnnounceStep implements Drainable {
+export class AnnounceDrainStep implements NodeDrainStep {
   readonly name = 'announce';
   readonly say = 'notifying the coordinator that this node is draining';
 
   constructor(
     private readonly deps: {
-      handover: Pick<Handover, 'announce'>;
+      handover: Pick<CoordinatorDrainApi, 'announce'>;
       gate: DrainGate;
       /**
        * Starts the drain's replication at the announcement, with the number of copies that the coordinator requires.
@@ -22,7 +22,7 @@ export class AnnounceStep implements Drainable {
     },
   ) {}
 
-  async begin(context?: StepContext): Promise<void> {
+  async begin(context?: DrainStepContext): Promise<void> {
     this.deps.gate.close();
     await this.deps.copying.open(undefined, context?.now);
   }
@@ -31,7 +31,7 @@ export class AnnounceStep implements Drainable {
    * Announces the drain and starts replication.
    * @throws `handover/too-few-domains`, `handover/not-registered`, `drain/away`
    */
-  async run({ acceptCopies, now, signal }: StepContext): Promise<StepResult> {
+  async run({ acceptCopies, now, signal }: DrainStepContext): Promise<DrainStepResult> {
     const { copies } = await this.deps.handover.announce(acceptCopies, signal);
     await this.deps.copying.open(copies, now);
     return undefined;
@@ -47,7 +47,7 @@ export class AnnounceStep implements Drainable {
 }
 
 /** Runs a drain step's work. If a restarted coordinator has forgotten the drain, returns to the announce step. */
-export async function whileAnnounced(work: () => Promise<StepResult>): Promise<StepResult> {
+export async function runOrReannounceDrain(work: () => Promise<DrainStepResult>): Promise<DrainStepResult> {
   try {
     return await work();
   } catch (error) {

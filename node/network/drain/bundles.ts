@@ -4,14 +4,14 @@
  * can work while it waits. A bundle that no member installs is reported but does not block the drain, because it is not
  * user data.
  */
-import type { OfferResponse } from '../../../protocol/calls/bundles.js';
+import type { BundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { printable } from '../../../protocol/runtime/errors.js';
+import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { counted, inBytes } from '../../../protocol/runtime/text/amounts.js';
-import type { BundlePeer, BundlePeers, Discovery } from '../bundles/discovery.js';
-import type { HeldBundle, HeldBundles } from '../bundles/held.js';
-import { type Drainable, endOfStep, type StepContext, type StepResult } from './part.js';
+import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import type { BundleDiscovery, BundlePeer, BundlePeers } from '../bundles/discovery.js';
+import type { LocalBundle, LocalBundleStore } from '../bundles/held.js';
+import { type DrainStepContext, type DrainStepResult, getDrainStepDeadline, type NodeDrainStep } from './step.js';
 
 const POLL_MS = 1000;
 /** How long to keep polling a member that does not respond. Long enough to cover a restart. */
@@ -23,14 +23,14 @@ const SILENCE_MS = 30_000;
 const STALL_MS = 20 * 60_000;
 const LISTED_MAX = 20;
 
-export interface LeavingBundles {
-  held: Pick<HeldBundles, 'all'>;
-  discovery: Pick<Discovery, 'offer'>;
+export interface DrainBundleServices {
+  held: Pick<LocalBundleStore, 'all'>;
+  discovery: Pick<BundleDiscovery, 'offer'>;
   peers: Pick<BundlePeers, 'list'>;
 }
 
 /** A bundle that no serving member has. */
-export interface UniqueBundle {
+export interface UnreplicatedBundle {
   id: string;
   name: string;
   bytes: number;
@@ -39,27 +39,27 @@ export interface UniqueBundle {
   refusals: { institution: string; reason: string }[];
 }
 
-type Responses = ReadonlyMap<string, OfferResponse>;
+type Responses = ReadonlyMap<string, BundleOfferResponse>;
 
-export class BundlesStep implements Drainable {
+export class BundlesDrainStep implements NodeDrainStep {
   readonly name = 'bundles';
   readonly say = 'offering tools and reference data to subscribers';
-  notTaken: UniqueBundle[] = [];
+  notTaken: UnreplicatedBundle[] = [];
   private endMs: number | undefined;
 
   constructor(
-    private readonly deps: LeavingBundles & { clock: Clock; logger: Logger },
+    private readonly deps: DrainBundleServices & { clock: Clock; logger: Logger },
     private readonly options: { bundlesMs: number },
   ) {}
 
-  async preview(signal: AbortSignal = new AbortController().signal): Promise<UniqueBundle[]> {
+  async preview(signal: AbortSignal = new AbortController().signal): Promise<UnreplicatedBundle[]> {
     const [bundles, members] = [this.bundles(), this.members()];
     return findUnreplicated(bundles, members, await this.deps.discovery.offer(bundles, 'preview', members, signal));
   }
 
-  async run({ since, signal, report }: StepContext): Promise<StepResult> {
+  async run({ since, signal, report }: DrainStepContext): Promise<DrainStepResult> {
     const { discovery, clock, logger } = this.deps;
-    this.endMs ??= endOfStep(clock, since, this.options.bundlesMs);
+    this.endMs ??= getDrainStepDeadline(clock, since, this.options.bundlesMs);
     const [all, members] = [this.bundles(), this.members()];
     const responses = await discovery.offer(all, 'offer', members, signal);
     const unique = new Set(findUnreplicated(all, members, responses).map(({ id }) => id));
@@ -76,7 +76,10 @@ export class BundlesStep implements Drainable {
     while (offered.length > 0 && members.some(isAwaited) && clock.monotonic() < this.endMs) {
       const awaited = members.filter(isAwaited);
       const names = [...new Set(awaited.map(({ institution }) => institution))].slice(0, LISTED_MAX).join(', ');
-      report({ objects: offered.length, say: `waiting for ${names} to install ${counted(offered.length, 'bundle')}` });
+      report({
+        objects: offered.length,
+        say: `waiting for ${names} to install ${pluralise(offered.length, 'bundle')}`,
+      });
       await sleep(clock, POLL_MS, signal);
       for (const [peer, response] of await discovery.offer(offered, 'poll', awaited, signal)) {
         const isSame = JSON.stringify(response) === JSON.stringify(responses.get(peer));
@@ -96,7 +99,7 @@ export class BundlesStep implements Drainable {
     this.notTaken = [];
   }
 
-  private bundles(): HeldBundle[] {
+  private bundles(): LocalBundle[] {
     return this.deps.held.all().filter(({ state }) => state === 'ready');
   }
 
@@ -106,26 +109,29 @@ export class BundlesStep implements Drainable {
 }
 
 function findUnreplicated(
-  bundles: readonly HeldBundle[],
+  bundles: readonly LocalBundle[],
   members: readonly BundlePeer[],
   responses: Responses,
-): UniqueBundle[] {
+): UnreplicatedBundle[] {
   const unique = new Map(
-    bundles.map(({ id, name, bytes }): [string, UniqueBundle] => [id, { id, name, bytes, wantedBy: [], refusals: [] }]),
+    bundles.map(({ id, name, bytes }): [string, UnreplicatedBundle] => [
+      id,
+      { id, name, bytes, wantedBy: [], refusals: [] },
+    ]),
   );
   for (const { peer, institution } of members) {
     for (const { id, state, reason = '' } of responses.get(peer)?.bundles ?? []) {
       if (state === 'held') unique.delete(id);
       else if (state === 'wanted') unique.get(id)?.wantedBy.push(institution);
-      else unique.get(id)?.refusals.push({ institution, reason: printable(reason) });
+      else unique.get(id)?.refusals.push({ institution, reason: sanitiseForDisplay(reason) });
     }
   }
   return [...unique.values()];
 }
 
-export function bundlesText(bundles: readonly UniqueBundle[], when: 'before' | 'after'): string[] {
+export function formatUnreplicatedBundles(bundles: readonly UnreplicatedBundle[], when: 'before' | 'after'): string[] {
   if (bundles.length === 0) return [];
-  const count = counted(bundles.length, 'bundle');
+  const count = pluralise(bundles.length, 'bundle');
   const lines = bundles.slice(0, LISTED_MAX).map(({ name, bytes, wantedBy, refusals }) => {
     const responses = [
       ...wantedBy.map(
@@ -133,7 +139,7 @@ export function bundlesText(bundles: readonly UniqueBundle[], when: 'before' | '
       ),
       ...refusals.map(({ institution, reason }) => `${institution}: ${reason}`),
     ];
-    return `  ${name} (${inBytes(bytes)}). ${responses.join(' ') || 'No member that responded subscribes to its publisher.'}`;
+    return `  ${name} (${formatBytes(bytes)}). ${responses.join(' ') || 'No member that responded subscribes to its publisher.'}`;
   });
   return [
     when === 'before'

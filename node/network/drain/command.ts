@@ -6,15 +6,15 @@
 import { z } from 'zod';
 import type { ControlHandler } from '../../../protocol/runtime/control.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
-import { bundlesText } from './bundles.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { formatUnreplicatedBundles } from './bundles.js';
 import type { Drain, DrainOutcome } from './drain.js';
 import { drainErrors } from './errors.js';
-import type { Leaving } from './leaving.js';
-import { planText } from './plan.js';
-import { unsafeText } from './report.js';
+import { formatDrainPlan } from './plan.js';
+import type { DrainProcedure } from './procedure.js';
+import { formatUnsafeDataSummary } from './report.js';
 
-export interface DrainAnswer extends Record<string, unknown> {
+export interface DrainCommandResponse extends Record<string, unknown> {
   text: string[];
   /** Whether the drain command succeeded without leaving data at risk. Determines the exit code. */
   safe: boolean;
@@ -30,14 +30,14 @@ const argumentsSchema = z.object({
 
 export interface DrainCommandDeps {
   drain: Pick<Drain, 'begin' | 'cancel' | 'outcome' | 'onChange' | 'progress' | 'endAlone'>;
-  leaving: () => Leaving | undefined;
+  leaving: () => DrainProcedure | undefined;
   receiptPath: string;
 }
 
 export function drainCommand({ drain, leaving: current, receiptPath }: DrainCommandDeps): ControlHandler {
-  return async (args, progress, signal): Promise<DrainAnswer> => {
-    const { data, problem } = check(argumentsSchema, args);
-    if (problem !== undefined) throw drainErrors('bad-arguments', { reason: sentenceOf(problem) });
+  return async (args, progress, signal): Promise<DrainCommandResponse> => {
+    const { data, problem } = validateWithSchema(argumentsSchema, args);
+    if (problem !== undefined) throw drainErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
     const { dryRun, abandon, now, cancel } = data;
     if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel cannot be used together' });
     const acceptCopies = data.acceptCopies ?? undefined;
@@ -65,7 +65,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
       const plan = await leaving.plan(acceptCopies, signal, now);
       plan.unserved = await leaving.unserved?.(signal);
       plan.bundles = (await leaving.bundles?.preview(signal)) ?? [];
-      return { text: planText(plan), safe: plan.possible, plan };
+      return { text: formatDrainPlan(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);
     outcome.catch(() => {});
@@ -86,7 +86,11 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
 /**
  * Converts a drain's outcome to the command's response. A rejection is rethrown unchanged, because it has its own hint.
  */
-async function toResponse(outcome: DrainOutcome, leaving: Leaving, receiptPath: string): Promise<DrainAnswer> {
+async function toResponse(
+  outcome: DrainOutcome,
+  leaving: DrainProcedure,
+  receiptPath: string,
+): Promise<DrainCommandResponse> {
   const bundlesNotTaken = leaving.bundles?.notTaken ?? [];
   switch (outcome.is) {
     case 'drained':
@@ -97,7 +101,7 @@ async function toResponse(outcome: DrainOutcome, leaving: Leaving, receiptPath: 
           ...(await leaving
             .explain(outcome.receipt)
             .catch((error) => [`Could not build the drain summary: ${describeError(error)}`])),
-          ...bundlesText(bundlesNotTaken, 'after'),
+          ...formatUnreplicatedBundles(bundlesNotTaken, 'after'),
           `The receipt is in ${receiptPath}:`,
           outcome.receipt,
         ],
@@ -111,7 +115,7 @@ async function toResponse(outcome: DrainOutcome, leaving: Leaving, receiptPath: 
           'The drain deadline passed before all data was safe on other nodes.',
           ...(outcome.unsafe === undefined
             ? ["The coordinator has not verified any copies yet, so none of this node's data counts as safe."]
-            : unsafeText(outcome.unsafe)),
+            : formatUnsafeDataSummary(outcome.unsafe)),
           `The node is ${outcome.doing}.`,
           ...(outcome.waiting === undefined ? [] : [`Waiting: ${outcome.waiting}`]),
           outcome.abandoned

@@ -10,33 +10,33 @@
  * one, this step reports that and waits until other nodes have enough.
  */
 import type { BlobId, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
-import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
+import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { counted, inBytes } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { CopyLimits } from '../replication/allowance.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import {
-  type BlobLane,
-  canReach,
-  type Holders,
-  holderOf,
-  nodesOf,
-  reachableHolders,
-  servingDomains,
-  servingHolders,
-  siblingDomains,
+  type BlobTransferChannel,
+  createLocalOnlyDomainLookup,
+  createServingDomainLookup,
+  findHolder,
+  type HolderList,
+  isHolderReachable,
+  listLocalOnlyHolders,
+  listReachableHolders,
+  listServingHolders,
 } from '../replication/holders.js';
-import { isWithin } from '../replication/hours.js';
-import { domainsOf, type Ledger } from '../replication/ledger.js';
-import type { Unsafe, UnsafeItem } from './handover.js';
-import type { Drainable, StepContext, StepResult } from './part.js';
-import { whyTooFewHolders } from './restrictions.js';
+import { isWithinTimeWindow } from '../replication/hours.js';
+import { getConfirmedFailureDomains, type Ledger } from '../replication/ledger.js';
+import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
+import type { UnsafeDataSummary, UnsafeInventoryItem } from './handover.js';
+import { explainTooFewAllowedHolders } from './restrictions.js';
+import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
 /** The operations of the blob replicator that a drain uses. */
-export interface LeavingCopies {
+export interface DrainReplicationControl {
   /** Sets the target number of copies. `isUrgent` ignores the bandwidth limits and the replication hours. */
   setCopies(copies: number, isUrgent?: boolean, isLeaving?: boolean): void;
   setPaused(paused: boolean): void;
@@ -45,22 +45,22 @@ export interface LeavingCopies {
   refusals(): { peer: string; blob: BlobId; reason: string }[];
 }
 
-export interface DataDeps {
+export interface DataDrainStepDeps {
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
   ledger: Pick<Ledger, 'track' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
-  lane: Pick<BlobLane, 'have'>;
+  lane: Pick<BlobTransferChannel, 'have'>;
   /** Sends a holder the entries of an account's log that it lacks. */
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
-  holders: Holders;
-  copies: LeavingCopies;
-  blobRules?: BlobRules;
+  holders: HolderList;
+  copies: DrainReplicationControl;
+  blobRules?: BlobPlacementRules;
   clock: Clock;
   logger: Logger;
 }
 
-export interface DataOptions {
+export interface DataDrainStepOptions {
   copies: number;
-  limits?: CopyLimits;
+  limits?: ReplicationBandwidthLimits;
 }
 
 const QUERY_BATCH_SIZE = 4096;
@@ -81,12 +81,12 @@ interface HolderResponse {
   held: readonly BlobId[];
 }
 
-export class DataStep implements Drainable {
+export class DataDrainStep implements NodeDrainStep {
   readonly name = 'data';
   readonly say = 'copying data to other nodes';
   readonly bar = 'copying';
-  private readonly wakeup: Wakeup;
-  private readonly suspects = new Map<string, UnsafeItem>();
+  private readonly wakeup: WakeupSignal;
+  private readonly suspects = new Map<string, UnsafeInventoryItem>();
   /** The reason why placement rules block replication of the blobs that last lacked copies, if they do. */
   private restriction: string | undefined;
   /** Whether the coordinator found more unsafe items than it listed, so that all blobs must be rechecked. */
@@ -97,10 +97,10 @@ export class DataStep implements Drainable {
   private pausedBefore: boolean | undefined;
 
   constructor(
-    private readonly deps: DataDeps,
-    private readonly options: DataOptions,
+    private readonly deps: DataDrainStepDeps,
+    private readonly options: DataDrainStepOptions,
   ) {
-    this.wakeup = new Wakeup(deps.clock);
+    this.wakeup = new WakeupSignal(deps.clock);
     this.wanted = options.copies;
   }
 
@@ -122,18 +122,18 @@ export class DataStep implements Drainable {
    * Marks the items that the coordinator found unsafe for a recheck, overriding the ledger. Marks all blobs if the list
    * is truncated.
    */
-  distrust({ objects, first }: Pick<Unsafe, 'objects' | 'first'>): void {
+  distrust({ objects, first }: Pick<UnsafeDataSummary, 'objects' | 'first'>): void {
     for (const item of first) this.suspects.set(`${item.kind} ${item.id}`, item);
     this.suspectsAll = objects > first.length;
   }
 
-  async run(context: StepContext): Promise<StepResult> {
+  async run(context: DrainStepContext): Promise<DrainStepResult> {
     const named = new Set([...this.suspects.values()].filter(({ kind }) => kind === 'blob').map(({ id }) => id));
     await this.copyAll(context);
     return this.waitForDamagedBlobs(named, context);
   }
 
-  private async copyAll({ signal, report }: StepContext): Promise<void> {
+  private async copyAll({ signal, report }: DrainStepContext): Promise<void> {
     const { blobs, ledger, holders, clock, copies: replicator } = this.deps;
     await this.recheckSuspects(signal);
     const lacking = await this.trackAllBlobs(signal);
@@ -193,12 +193,15 @@ export class DataStep implements Drainable {
   }
 
   /** Waits until other holders report enough copies of the `named` blobs that are damaged on this node. */
-  private async waitForDamagedBlobs(named: ReadonlySet<BlobId>, { signal, report }: StepContext): Promise<StepResult> {
+  private async waitForDamagedBlobs(
+    named: ReadonlySet<BlobId>,
+    { signal, report }: DrainStepContext,
+  ): Promise<DrainStepResult> {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
       const gone = blobs.damaged().filter(({ id }) => named.has(id));
       if (gone.length === 0) return undefined;
-      const domainOf = servingDomains(this.deps.holders);
+      const domainOf = createServingDomainLookup(this.deps.holders);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));
       const asked = gone.map(({ id }) => id);
       for (const { peer, held } of await this.queryHolders(asked, signal)) {
@@ -211,7 +214,7 @@ export class DataStep implements Drainable {
       report({
         objects: lacking.length,
         bytes: lacking.reduce((sum, { size }) => sum + size, 0),
-        say: `${counted(lacking.length, 'object')} damaged on this node with too few copies elsewhere (${lost} with none); see the log`,
+        say: `${pluralise(lacking.length, 'object')} damaged on this node with too few copies elsewhere (${lost} with none); see the log`,
       });
       const ids = lacking.slice(0, LOGGED_IDS_MAX).map(({ id }) => id);
       this.deps.logger.error(
@@ -279,7 +282,7 @@ export class DataStep implements Drainable {
     const { clock, lane } = this.deps;
     const responses: HolderResponse[] = [];
     if (ids.length === 0) return responses;
-    for (const { peer } of reachableHolders(this.deps.holders)) {
+    for (const { peer } of listReachableHolders(this.deps.holders)) {
       try {
         for (let first = 0; first < ids.length; first += QUERY_BATCH_SIZE) {
           const asked = ids.slice(first, first + QUERY_BATCH_SIZE);
@@ -344,8 +347,10 @@ export class DataStep implements Drainable {
     const localTo = this.deps.blobRules?.ruleFor([{ account }]).localTo;
     const holders =
       localTo === undefined
-        ? reachableHolders(this.deps.holders)
-        : nodesOf(localTo, this.deps.holders.list()).filter((node) => node.serving && canReach(node));
+        ? listReachableHolders(this.deps.holders)
+        : listLocalOnlyHolders(localTo, this.deps.holders.list()).filter(
+            (node) => node.serving && isHolderReachable(node),
+          );
     for (const { peer, domain } of holders) {
       if (domains.size >= this.wanted) return;
       if (domains.has(domain)) continue;
@@ -365,7 +370,7 @@ export class DataStep implements Drainable {
   /** Returns the set of serving holders as a string, to detect changes. */
   private serving(): string {
     // Nodes of the same institution are included, because they count for local-only data.
-    return servingHolders({ list: () => this.deps.holders.list() })
+    return listServingHolders({ list: () => this.deps.holders.list() })
       .map(({ peer, domain }) => JSON.stringify([peer, domain]))
       .sort()
       .join();
@@ -376,18 +381,19 @@ export class DataStep implements Drainable {
     const tracked = await this.deps.ledger.find(blobs);
     const { holders, blobRules } = this.deps;
     const rules = await blobRules?.of(blobs);
-    const domainOf = servingDomains(holders);
+    const domainOf = createServingDomainLookup(holders);
     const lacking = blobs.filter((blob) => {
       const one = tracked.get(blob);
       const localTo = rules?.get(blob)?.localTo;
       if (one === undefined) return true;
-      if (localTo !== undefined) return domainsOf(one, siblingDomains(holders, localTo)).size === 0;
-      return domainsOf(one, domainOf).size < this.wanted;
+      if (localTo !== undefined)
+        return getConfirmedFailureDomains(one, createLocalOnlyDomainLookup(holders, localTo)).size === 0;
+      return getConfirmedFailureDomains(one, domainOf).size < this.wanted;
     });
     if (rules?.size && lacking.length > 0)
       this.restriction = lacking
         .slice(0, LOGGED_IDS_MAX)
-        .map((blob) => whyTooFewHolders(rules.get(blob), holders, this.wanted))
+        .map((blob) => explainTooFewAllowedHolders(rules.get(blob), holders, this.wanted))
         .find(Boolean);
     return new Set(lacking);
   }
@@ -397,23 +403,27 @@ export class DataStep implements Drainable {
     for (const { blob, reason } of this.deps.copies.refusals()) {
       if (lacking.has(blob)) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
     }
-    const serving = new Set(reachableHolders(this.deps.holders).map(({ domain }) => domain)).size;
-    const parts = [`${counted(lacking.size, 'object')} to copy`];
+    const serving = new Set(listReachableHolders(this.deps.holders).map(({ domain }) => domain)).size;
+    const parts = [`${pluralise(lacking.size, 'object')} to copy`];
     if (this.restriction !== undefined) parts.push(this.restriction);
     if (serving < this.wanted) {
-      parts.push(`${counted(serving, 'institution')} reachable, ${this.wanted} required`);
+      parts.push(`${pluralise(serving, 'institution')} reachable, ${this.wanted} required`);
     }
     const { hours, maxBytesPerSecond } = this.isUrgent ? {} : (this.options.limits ?? {});
-    if (hours && !isWithin(hours, new Date(this.deps.clock.now()))) {
+    if (hours && !isWithinTimeWindow(hours, new Date(this.deps.clock.now()))) {
       parts.push(`additional copies are sent only during ${hours} (override with \`drain --now\`)`);
     } else if (maxBytesPerSecond)
-      parts.push(`limited to ${inBytes(maxBytesPerSecond)}/s (override with \`drain --now\`)`);
+      parts.push(`limited to ${formatBytes(maxBytesPerSecond)}/s (override with \`drain --now\`)`);
     const most = [...reasons].sort((a, b) => b[1] - a[1]).slice(0, 3);
-    for (const [reason, count] of most) parts.push(`rejected ${counted(count, 'time')}: ${reason}`);
+    for (const [reason, count] of most) parts.push(`rejected ${pluralise(count, 'time')}: ${reason}`);
     return parts.join('; ');
   }
 }
 
-export function otherDomains(holders: Holders, own: string): (peer: string) => string | undefined {
-  return servingDomains({ domain: own, list: () => holders.list(), get: (peer) => holderOf(holders, peer) });
+export function createFailureDomainLookup(holders: HolderList, own: string): (peer: string) => string | undefined {
+  return createServingDomainLookup({
+    domain: own,
+    list: () => holders.list(),
+    get: (peer) => findHolder(holders, peer),
+  });
 }

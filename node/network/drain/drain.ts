@@ -3,7 +3,7 @@
  * This file is the state machine:
  * serving → draining (the steps in procedure.ts) → drained (only redirects, until no page polls) → exit
  * draining → serving (cancelled before a receipt can have been issued, or rejected at the start)
- * Steps are known only through `Drainable`, and each is journalled before the next begins. After a restart, the
+ * Steps are known only through `NodeDrainStep`, and each is journalled before the next begins. After a restart, the
  * restrictions of completed steps are reapplied immediately and all steps run again from the first. Steps are
  * idempotent and cheap when already satisfied, so the exact point of a crash does not matter. Resuming after the last
  * journalled step would be unsafe: leases may have returned, or the coordinator may have forgotten the drain.
@@ -12,23 +12,23 @@
  */
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { startDeadline, within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { drainErrors } from './errors.js';
-import type { Unsafe } from './handover.js';
-import { DrainJournal, type JournalRecord } from './journal.js';
-import type { Leaving } from './leaving.js';
-import { QUIET_AT_MOST_MS } from './quiet.js';
-import type { ReceiptKeeper } from './receipt-file.js';
+import type { UnsafeDataSummary } from './handover.js';
+import { DrainJournal, type DrainJournalRecord } from './journal.js';
+import type { DrainProcedure } from './procedure.js';
+import { PAGE_IDLE_WAIT_MS_MAX } from './quiet.js';
+import type { DrainReceiptStore } from './receipt-file.js';
 import type { DrainProgress, DrainStatus } from './report.js';
-import { DrainView } from './view.js';
-import { shutDoors, type WalkDeps, walk } from './walk.js';
+import { type DrainRunnerDeps, reapplyDrainRestrictions, runDrainSteps } from './run-steps.js';
+import { DrainProgressTracker } from './view.js';
 
 export type DrainState = 'serving' | 'draining' | 'drained';
 
@@ -46,22 +46,28 @@ export type DrainOutcome =
    * The deadline has passed. `unsafe` is the coordinator's list of unsafe data, or undefined if it has verified nothing
    * yet.
    */
-  | { is: 'unsafe'; unsafe: Unsafe | undefined; doing: string; waiting: string | undefined; abandoned: boolean }
+  | {
+      is: 'unsafe';
+      unsafe: UnsafeDataSummary | undefined;
+      doing: string;
+      waiting: string | undefined;
+      abandoned: boolean;
+    }
   | { is: 'called-off' }
   | { is: 'stopped' }
   | { is: 'refused'; error: unknown };
 
 /** How the process should exit after a drain. `safe` is false if the drain was abandoned, which is a failure. */
-export interface DrainEnd {
+export interface DrainExitStatus {
   safe: boolean;
-  unsafe?: Unsafe;
+  unsafe?: UnsafeDataSummary;
 }
 
 export interface DrainDeps {
   store: Pick<Store, 'get' | 'commit'>;
   /** Returns the drain's steps and planner, or undefined on a standalone node. */
-  leaving: () => Leaving | undefined;
-  receipts: ReceiptKeeper;
+  leaving: () => DrainProcedure | undefined;
+  receipts: DrainReceiptStore;
   /** Called when a drained node starts again. Awaited before the drain journal is cleared. */
   onReturn?: () => Promise<void>;
   /** Resolves when no browser session polls this node any more. The drain waits at most a minute for it. */
@@ -87,22 +93,22 @@ const CANCEL_MS = 10_000;
 const TIMER_MAX_MS = 2 ** 30;
 const WAITERS_MAX = 1000;
 
-export class Drain implements Part {
+export class Drain implements LifecycleService {
   private readonly journal: DrainJournal;
-  private readonly view: DrainView;
-  private readonly wakeup: Wakeup;
+  private readonly view: DrainProgressTracker;
+  private readonly wakeup: WakeupSignal;
   private readonly outcomes = new Listeners<DrainOutcome>();
   private current: DrainState = 'serving';
   private run: { controller: AbortController; ended: Promise<void> } | undefined;
   /** Serialises `begin`, `cancel` and `stop`. */
-  private readonly mutex = new Limit(1);
+  private readonly mutex = new Semaphore(1);
   private isRefusing = false;
   private cancelDeadline: Cancel | undefined;
-  private finish: (end: DrainEnd) => void = () => {};
+  private finish: (end: DrainExitStatus) => void = () => {};
   /**
    * Resolves when the process should exit: it is drained and idle, the drain was abandoned, or the node is standalone.
    */
-  readonly done: Promise<DrainEnd>;
+  readonly done: Promise<DrainExitStatus>;
 
   /** Creates the drain and loads its journal, so that `state` is correct from the first read. */
   static async open(deps: DrainDeps, options: DrainOptions): Promise<Drain> {
@@ -116,8 +122,8 @@ export class Drain implements Part {
     private readonly options: DrainOptions,
   ) {
     this.journal = new DrainJournal(deps);
-    this.view = new DrainView(deps);
-    this.wakeup = new Wakeup(deps.clock);
+    this.view = new DrainProgressTracker(deps);
+    this.wakeup = new WakeupSignal(deps.clock);
     this.done = new Promise((resolve) => {
       this.finish = resolve;
     });
@@ -143,7 +149,7 @@ export class Drain implements Part {
       await this.journal.update(() => ({ ...record, deadlineAt, abandon: false }));
     }
     this.deps.logger.info({ done: record.done }, 'resuming an unfinished drain');
-    await shutDoors(this.walkDeps());
+    await reapplyDrainRestrictions(this.walkDeps());
     this.launch();
   }
 
@@ -287,7 +293,7 @@ export class Drain implements Part {
   }
 
   private async runToCompletion(signal: AbortSignal): Promise<void> {
-    const end = await walk(this.walkDeps(), signal);
+    const end = await runDrainSteps(this.walkDeps(), signal);
     if ('receipt' in end) {
       await this.logSummary(end.receipt);
       return this.linger(end.receipt, signal);
@@ -312,7 +318,7 @@ export class Drain implements Part {
     }
   }
 
-  private walkDeps(): WalkDeps {
+  private walkDeps(): DrainRunnerDeps {
     const { journal, view, wakeup } = this;
     const { clock, random, logger } = this.deps;
     return {
@@ -342,7 +348,7 @@ export class Drain implements Part {
     this.view.clear();
     if (this.current !== 'drained') this.transition('drained');
     this.outcomes.tell({ is: 'drained', receipt });
-    const limit = startDeadline(this.deps.clock, QUIET_AT_MOST_MS, signal);
+    const limit = startDeadline(this.deps.clock, PAGE_IDLE_WAIT_MS_MAX, signal);
     await this.deps
       .quiet(limit.signal)
       .catch((error: unknown) => {
@@ -360,7 +366,7 @@ export class Drain implements Part {
     this.run = { controller, ended };
   }
 
-  private async notifyCancelled(leaving: Leaving): Promise<void> {
+  private async notifyCancelled(leaving: DrainProcedure): Promise<void> {
     try {
       await within(this.deps.clock, CANCEL_MS, undefined, (limit) => leaving.cancel(limit));
     } catch (error) {
@@ -426,13 +432,13 @@ export class Drain implements Part {
     this.view.tell();
   }
 
-  private leaving(): Leaving {
+  private leaving(): DrainProcedure {
     const leaving = this.deps.leaving();
     if (leaving === undefined) throw new Error('cannot drain a node that is not in a network');
     return leaving;
   }
 
-  private get record(): Readonly<JournalRecord> {
+  private get record(): Readonly<DrainJournalRecord> {
     const { record } = this.journal;
     if (record === undefined) throw new Error('the drain journal has no record');
     return record;

@@ -1,9 +1,9 @@
 /** Estimates how long a drain's replication takes under the configured bandwidth limit and hours. */
-import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
-import type { CopyLimits } from '../replication/allowance.js';
-import { stretchedMs } from '../replication/hours.js';
+import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
+import { getWindowedDurationMs } from '../replication/hours.js';
+import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 
-export interface LimitsNow extends CopyLimits {
+export interface EffectiveReplicationLimits extends ReplicationBandwidthLimits {
   /** The time at which copying would start, in ms since the Unix epoch. */
   at: number;
   /** Whether `drain --now` overrides the bandwidth limit and the replication hours. */
@@ -14,12 +14,12 @@ export interface LimitsNow extends CopyLimits {
  * Bytes to send, counting every copy. First copies are sent at any time, further ones only during the replication
  * hours.
  */
-export interface ToSend {
+export interface BytesToReplicate {
   first: number;
   further: number;
 }
 
-export interface Estimate {
+export interface ReplicationTimeEstimate {
   /** The estimated total duration, or null if no transfer rate is known. */
   ms: number | null;
   /**
@@ -37,12 +37,17 @@ export interface Estimate {
   hours: string | null;
 }
 
-export function estimate({ first, further }: ToSend, measured: number | undefined, limits: LimitsNow): Estimate {
+export function estimateReplicationTime(
+  { first, further }: BytesToReplicate,
+  measured: number | undefined,
+  limits: EffectiveReplicationLimits,
+): ReplicationTimeEstimate {
   const { bytesPerSecond, basis } = chooseRate(measured, limits);
   const hours = limits.isLifted ? null : (limits.hours ?? null);
   const msOf = (bytes: number) => (bytesPerSecond ? Math.ceil((bytes * 1000) / bytesPerSecond) : Math.min(1, bytes));
   const [firstMs, furtherMs] = [msOf(first), msOf(further)];
-  const waitMs = hours === null ? 0 : stretchedMs(hours, new Date(limits.at + firstMs), furtherMs) - furtherMs;
+  const waitMs =
+    hours === null ? 0 : getWindowedDurationMs(hours, new Date(limits.at + firstMs), furtherMs) - furtherMs;
   const isKnown = bytesPerSecond !== null || first + further === 0;
   const times = isKnown ? { ms: firstMs + furtherMs + waitMs, firstMs } : { ms: null, firstMs: null };
   return { ...times, bytesPerSecond, basis, waitMs, hours };
@@ -53,26 +58,35 @@ const NEAR_CAP = 0.9;
 
 function chooseRate(
   measured: number | undefined,
-  { maxBytesPerSecond: cap, isLifted }: LimitsNow,
-): Pick<Estimate, 'bytesPerSecond' | 'basis'> {
+  { maxBytesPerSecond: cap, isLifted }: EffectiveReplicationLimits,
+): Pick<ReplicationTimeEstimate, 'bytesPerSecond' | 'basis'> {
   if (cap && !isLifted && (measured ?? cap) >= cap * NEAR_CAP) return { bytesPerSecond: cap, basis: 'cap' };
   if (!measured) return { bytesPerSecond: null, basis: 'unknown' };
   return { bytesPerSecond: measured, basis: cap && isLifted ? 'capped-before' : 'measured' };
 }
 
 /** Returns notes for the operator on how the bandwidth limit and hours affect an estimate. Empty if they do not. */
-export function limitsText({ ms, firstMs, bytesPerSecond, basis, waitMs, hours }: Estimate): string[] {
+export function describeReplicationLimits({
+  ms,
+  firstMs,
+  bytesPerSecond,
+  basis,
+  waitMs,
+  hours,
+}: ReplicationTimeEstimate): string[] {
   if (ms === 0) return [];
   if (basis === 'capped-before')
     return ['The transfer rate was measured under the bandwidth limit; without the limit, copying may be much faster.'];
   const lines: string[] = [];
   if (basis === 'cap')
-    lines.push(`Copying is limited to ${inBytes(bytesPerSecond ?? 0)}/s (replication.maxBytesPerSecond).`);
+    lines.push(`Copying is limited to ${formatBytes(bytesPerSecond ?? 0)}/s (replication.maxBytesPerSecond).`);
   if (waitMs > 0)
-    lines.push(`Additional copies are sent only during ${hours} (replication.hours), which adds ${inTime(waitMs)}.`);
+    lines.push(
+      `Additional copies are sent only during ${hours} (replication.hours), which adds ${formatDuration(waitMs)}.`,
+    );
   if (lines.length === 0) return lines;
   if (ms === null || firstMs !== ms) {
-    const first = firstMs ? `; the first copies take ${inTime(firstMs)}` : '';
+    const first = firstMs ? `; the first copies take ${formatDuration(firstMs)}` : '';
     lines.push(
       `The drain may finish sooner, because the accounts' new home nodes also arrange additional copies${first}.`,
     );

@@ -2,48 +2,48 @@
  * The drain step that stops all writes, so that the inventory is complete. It first hands over accounts that arrived
  * despite the announcement, and seals those that are not in the directory.
  */
-import type { LeavingHomes } from '../homes/hand-over.js';
-import type { AccountsStep } from './accounts.js';
-import { whileAnnounced } from './announce.js';
+import type { AccountHandoverControl } from '../homes/hand-over.js';
+import type { AccountsDrainStep } from './accounts.js';
+import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
 import type { DrainGate } from './gate.js';
-import { leftOf } from './jobs.js';
-import type { Drainable, StepContext, StepResult } from './part.js';
-import type { LeavingJobs } from './uploads.js';
+import { countRemainingJobWork } from './jobs.js';
+import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
+import type { DrainJobControl } from './uploads.js';
 
-export interface FreezeDeps {
+export interface FreezeDrainStepDeps {
   gate: DrainGate;
-  accounts: Pick<AccountsStep, 'handOver' | 'local'>;
-  homes: Pick<LeavingHomes, 'seal'>;
+  accounts: Pick<AccountsDrainStep, 'handOver' | 'local'>;
+  homes: Pick<AccountHandoverControl, 'seal'>;
   /** Lists the accounts whose logs this node can still append to. */
   writable: () => AsyncIterable<string>;
-  jobs: Pick<LeavingJobs, 'running' | 'uploadsLeft' | 'undelivered'>;
+  jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered'>;
 }
 
-export class FreezeStep implements Drainable {
+export class FreezeDrainStep implements NodeDrainStep {
   readonly name = 'freeze';
   readonly say = 'making this node read-only';
 
-  constructor(private readonly deps: FreezeDeps) {}
+  constructor(private readonly deps: FreezeDrainStepDeps) {}
 
   async begin(): Promise<void> {
     this.deps.gate.freeze();
   }
 
-  run(context: StepContext): Promise<StepResult> {
-    return whileAnnounced(() => this.close(context));
+  run(context: DrainStepContext): Promise<DrainStepResult> {
+    return runOrReannounceDrain(() => this.close(context));
   }
 
   async undo(): Promise<void> {
     this.deps.gate.open();
   }
 
-  private async close(context: StepContext): Promise<StepResult> {
+  private async close(context: DrainStepContext): Promise<DrainStepResult> {
     const { accounts, homes, jobs, writable } = this.deps;
     // Seals are not persisted, so the accounts must be sealed again after a restart.
     for (const account of accounts.local()) await homes.seal(account, context.signal);
     await accounts.handOver(context);
-    if (leftOf(jobs).objects > 0) return { backTo: 'jobs' };
+    if (countRemainingJobWork(jobs).objects > 0) return { backTo: 'jobs' };
     const sealed = new Set(accounts.local());
     for await (const account of writable()) {
       if (!sealed.has(account)) throw drainErrors('still-writing', { account });

@@ -3,7 +3,7 @@
  * open → closing (no new accounts, uploads or replicas) → frozen (no log entries either). Cancelling the drain reopens
  * the gate.
  */
-export type Taken = 'accounts' | 'replicas' | 'entries';
+export type IncomingDataKind = 'accounts' | 'replicas' | 'entries';
 
 export class DrainGate {
   private level: 'open' | 'closing' | 'frozen' = 'open';
@@ -25,7 +25,7 @@ export class DrainGate {
   }
 
   /** Returns the reason why this kind of incoming data is rejected, or undefined if it is accepted. */
-  refusal(what: Taken): string | undefined {
+  refusal(what: IncomingDataKind): string | undefined {
     if (this.level === 'open') return undefined;
     if (what === 'entries' && this.level !== 'frozen') return undefined;
     return 'this node is leaving the network and accepts no new data';

@@ -2,27 +2,27 @@
  * The interface through which a drain calls the coordinator, implemented in peers/handover-client.ts. Every call can be
  * retried.
  */
-import type { CompareAnswer, InventoryItem } from '../../../protocol/calls/handover.js';
-import type { NewHome } from '../homes/hand-over.js';
+import type { InventoryComparisonResponse, InventoryItem } from '../../../protocol/calls/handover.js';
+import type { AssignedHomeNode } from '../homes/hand-over.js';
 
-export interface UnsafeItem {
+export interface UnsafeInventoryItem {
   kind: InventoryItem['kind'];
   id: string;
   reason: string;
 }
 
-export interface Unsafe {
+export interface UnsafeDataSummary {
   objects: number;
   bytes: number;
   /** The first unsafe items. The list may be shorter than `objects`. */
-  first: UnsafeItem[];
+  first: UnsafeInventoryItem[];
 }
 
 /**
  * The coordinator's drain operations. Each throws `drain/away` if the coordinator is unreachable, and `handover/…` or
  * `directory/…` if it rejects the call.
  */
-export interface Handover {
+export interface CoordinatorDrainApi {
   /** Whether the coordinator is currently reachable. */
   reachable(): boolean;
   /** Returns the number of copies that a drain would require now, and the number of other serving failure domains. */
@@ -31,13 +31,13 @@ export interface Handover {
     acceptCopies: number | undefined,
     signal: AbortSignal,
   ): Promise<{ copies: number; domains: number; accounts: number }>;
-  rehome(account: string, signal: AbortSignal): Promise<NewHome>;
+  rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
   inventory(page: number, items: readonly InventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
   /**
    * Starts verifying the inventory against the holders, and returns the progress. A higher `round` rechecks items that
    * lacked copies.
    */
-  compare(root: string, round: number, signal: AbortSignal): Promise<CompareAnswer>;
+  compare(root: string, round: number, signal: AbortSignal): Promise<InventoryComparisonResponse>;
   /**
    * Requests the signed receipt for a verified inventory.
    * @throws `handover/not-compared`

@@ -7,22 +7,22 @@
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { MerkleTree } from '../../../protocol/blobs/inventory.js';
 import {
+  formatInventoryLine,
   INVENTORY_ITEMS_MAX,
   INVENTORY_PAGE_MAX,
   type InventoryItem,
-  inventoryLine,
 } from '../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
-import { LIMITS } from '../../../protocol/wire/limits.js';
-import { whileAnnounced } from './announce.js';
+import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
-import type { Handover } from './handover.js';
-import type { Drainable, StepContext, StepResult } from './part.js';
+import type { CoordinatorDrainApi } from './handover.js';
+import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
 /** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
-const PAGE_BYTES_MAX = LIMITS.handover.messageBytesMax / 2;
+const PAGE_BYTES_MAX = PROTOCOL_LIMITS.handover.messageBytesMax / 2;
 
 export interface InventorySource {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
@@ -30,7 +30,7 @@ export interface InventorySource {
 }
 
 /** Yields the node's inventory: all accounts, then all blobs, each sorted by id. */
-export async function* takeInventory(
+export async function* listDrainInventory(
   { log, blobs }: InventorySource,
   signal?: AbortSignal,
 ): AsyncGenerator<InventoryItem, void, undefined> {
@@ -59,7 +59,7 @@ export async function* takeInventory(
 }
 
 /** Splits inventory items into pages. Always yields a final page with `last` set, even for an empty inventory. */
-export async function* pagesOf(
+export async function* paginateInventory(
   items: AsyncIterable<InventoryItem> | Iterable<InventoryItem>,
   { itemsMax = INVENTORY_PAGE_MAX, bytesMax = PAGE_BYTES_MAX }: { itemsMax?: number; bytesMax?: number } = {},
 ): AsyncGenerator<{ page: number; items: InventoryItem[]; last: boolean }, void, undefined> {
@@ -86,10 +86,10 @@ export async function* pagesOf(
  */
 async function* withPlacement(
   all: AsyncIterable<InventoryItem>,
-  blobRules: BlobRules | undefined,
+  blobRules: BlobPlacementRules | undefined,
 ): AsyncIterable<InventoryItem> {
   if (blobRules === undefined || blobRules.policy.isUnused) return yield* all;
-  for await (const { items } of pagesOf(all)) {
+  for await (const { items } of paginateInventory(all)) {
     const rules = await blobRules.of(items.filter(({ kind }) => kind === 'blob').map(({ id }) => id));
     for (const item of items) {
       const { localTo, isUnknown } = rules.get(item.id) ?? blobRules.ruleFor([{ account: item.id }]);
@@ -99,15 +99,15 @@ async function* withPlacement(
   }
 }
 
-export class InventoryStep implements Drainable {
+export class InventoryDrainStep implements NodeDrainStep {
   readonly name = 'inventory';
   readonly say = "sending this node's data inventory to the coordinator";
   private sent: string | undefined;
 
   constructor(
     private readonly deps: InventorySource & {
-      handover: Pick<Handover, 'inventory'>;
-      blobRules?: BlobRules | undefined;
+      handover: Pick<CoordinatorDrainApi, 'inventory'>;
+      blobRules?: BlobPlacementRules | undefined;
     },
     private readonly options: { itemsMax: number } = { itemsMax: INVENTORY_ITEMS_MAX },
   ) {}
@@ -128,16 +128,16 @@ export class InventoryStep implements Drainable {
    * Sends the inventory, unless the coordinator already has it.
    * @throws `handover/inventory-too-large`
    */
-  async run({ signal, report }: StepContext): Promise<StepResult> {
+  async run({ signal, report }: DrainStepContext): Promise<DrainStepResult> {
     const { root, objects } = await this.computeRoot(signal);
     // The coordinator retains an inventory until a new one is sent.
     if (this.sent === root) return undefined;
     this.sent = undefined;
     report({ objects });
     let sentCount = 0;
-    return whileAnnounced(async () => {
-      for await (const { page, items, last } of pagesOf(
-        withPlacement(takeInventory(this.deps, signal), this.deps.blobRules),
+    return runOrReannounceDrain(async () => {
+      for await (const { page, items, last } of paginateInventory(
+        withPlacement(listDrainInventory(this.deps, signal), this.deps.blobRules),
       )) {
         await this.deps.handover.inventory(page, items, last, signal);
         sentCount += items.length;
@@ -156,10 +156,10 @@ export class InventoryStep implements Drainable {
   private async computeRoot(signal: AbortSignal): Promise<{ root: string; objects: number }> {
     const tree = new MerkleTree();
     let objects = 0;
-    for await (const item of takeInventory(this.deps, signal)) {
+    for await (const item of listDrainInventory(this.deps, signal)) {
       objects += 1;
       if (objects > this.options.itemsMax) throw handoverErrors('inventory-too-large', { max: this.options.itemsMax });
-      tree.add(inventoryLine(item));
+      tree.add(formatInventoryLine(item));
     }
     return { root: tree.rootHex(), objects };
   }

@@ -5,18 +5,24 @@
  */
 
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { type Drainable, endOfStep, type Left, type StepContext, type StepResult } from './part.js';
-import { type LeavingJobs, type LeavingUploads, LOOK_MS } from './uploads.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import {
+  type DrainStepContext,
+  type DrainStepResult,
+  getDrainStepDeadline,
+  type NodeDrainStep,
+  type RemainingDrainWork,
+} from './step.js';
+import { DRAIN_STEP_POLL_MS, type DrainJobControl, type DrainUploadControl } from './uploads.js';
 
-export class JobsStep implements Drainable {
+export class JobsDrainStep implements NodeDrainStep {
   readonly name = 'jobs';
   readonly say = 'waiting for running jobs to finish';
   private endMs: number | undefined;
   private readonly abandoned = new Set<string>();
 
   constructor(
-    private readonly deps: { uploads: Pick<LeavingUploads, 'close'>; jobs: LeavingJobs; clock: Clock },
+    private readonly deps: { uploads: Pick<DrainUploadControl, 'close'>; jobs: DrainJobControl; clock: Clock },
     private readonly options: { jobsMs: number },
   ) {}
 
@@ -25,11 +31,11 @@ export class JobsStep implements Drainable {
     this.deps.jobs.stopTaking({ keepUploads: true });
   }
 
-  async run({ since, signal, report }: StepContext): Promise<StepResult> {
+  async run({ since, signal, report }: DrainStepContext): Promise<DrainStepResult> {
     const { jobs, clock } = this.deps;
-    this.endMs ??= endOfStep(clock, since, this.options.jobsMs);
+    this.endMs ??= getDrainStepDeadline(clock, since, this.options.jobsMs);
     for (;;) {
-      const left = leftOf(jobs);
+      const left = countRemainingJobWork(jobs);
       report(left);
       if (left.objects === 0) return undefined;
       if (clock.monotonic() >= this.endMs) {
@@ -39,7 +45,7 @@ export class JobsStep implements Drainable {
           this.abandoned.add(job);
         }
       }
-      await sleep(clock, LOOK_MS, signal);
+      await sleep(clock, DRAIN_STEP_POLL_MS, signal);
     }
   }
 
@@ -53,13 +59,15 @@ export class JobsStep implements Drainable {
  * Counts the running jobs, uploads and undelivered outcomes. They must finish before the inventory, which covers only
  * logs and blobs.
  */
-export function leftOf(jobs: Pick<LeavingJobs, 'running' | 'uploadsLeft' | 'undelivered'>): Left {
+export function countRemainingJobWork(
+  jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered'>,
+): RemainingDrainWork {
   const running = jobs.running().filter(({ isUpload }) => !isUpload).length;
   const { uploadsLeft, undelivered } = jobs;
   const parts: string[] = [];
-  if (running > 0) parts.push(`${counted(running, 'job')} running`);
-  if (uploadsLeft > 0) parts.push(`${counted(uploadsLeft, 'upload')} being processed`);
-  if (undelivered > 0) parts.push(`${counted(undelivered, 'job result')} not yet acknowledged by the new home nodes`);
+  if (running > 0) parts.push(`${pluralise(running, 'job')} running`);
+  if (uploadsLeft > 0) parts.push(`${pluralise(uploadsLeft, 'upload')} being processed`);
+  if (undelivered > 0) parts.push(`${pluralise(undelivered, 'job result')} not yet acknowledged by the new home nodes`);
   return {
     objects: running + uploadsLeft + undelivered,
     ...(parts.length > 0 ? { say: parts.join(', ') } : {}),

@@ -3,7 +3,7 @@
  */
 import { z } from 'zod';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 
 const KEY = 'state';
@@ -22,15 +22,15 @@ const recordSchema = z.object({
   begun: z.record(z.string().max(64), z.number()),
   receipt: z.string().optional(),
 });
-export type JournalRecord = z.output<typeof recordSchema>;
+export type DrainJournalRecord = z.output<typeof recordSchema>;
 
 export class DrainJournal {
-  private current: JournalRecord | undefined;
-  private readonly mutex = new Limit(1);
+  private current: DrainJournalRecord | undefined;
+  private readonly mutex = new Semaphore(1);
 
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'commit'> }) {}
 
-  get record(): Readonly<JournalRecord> | undefined {
+  get record(): Readonly<DrainJournalRecord> | undefined {
     return this.current;
   }
 
@@ -40,7 +40,7 @@ export class DrainJournal {
   }
 
   /** Applies a change to the record, on disk first and then in memory. Updates are serialised, so that none is lost. */
-  update(change: (record: Readonly<JournalRecord> | undefined) => JournalRecord): Promise<void> {
+  update(change: (record: Readonly<DrainJournalRecord> | undefined) => DrainJournalRecord): Promise<void> {
     return this.mutex.run(async () => {
       const next = recordSchema.parse(change(this.current));
       await this.deps.store.commit([{ ns: NODE_NAMESPACE.drain, key: KEY, value: JSON.stringify(next) }]);

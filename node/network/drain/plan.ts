@@ -5,17 +5,22 @@
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
-import { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
-import { type Holders, servingDomains, servingHolders } from '../replication/holders.js';
-import { domainsOf, type Ledger } from '../replication/ledger.js';
-import { bundlesText, type UniqueBundle } from './bundles.js';
-import { type Estimate, estimate, type LimitsNow, limitsText } from './estimate.js';
-import { placementObstacles } from './restrictions.js';
-import { type Staying, stayingText } from './staying.js';
-import { type Unserved, unservedText } from './unserved.js';
+import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { createServingDomainLookup, type HolderList, listServingHolders } from '../replication/holders.js';
+import { getConfirmedFailureDomains, type Ledger } from '../replication/ledger.js';
+import { formatUnreplicatedBundles, type UnreplicatedBundle } from './bundles.js';
+import {
+  describeReplicationLimits,
+  type EffectiveReplicationLimits,
+  estimateReplicationTime,
+  type ReplicationTimeEstimate,
+} from './estimate.js';
+import { formatLinkedFilesSummary, type LinkedFilesSummary } from './linked-files.js';
+import { findDrainPlacementBlockers } from './restrictions.js';
+import { type DrainCoverageGaps, formatDrainCoverageGaps } from './unserved.js';
 
-export interface Amount {
+export interface BlobCountAndSize {
   blobs: number;
   bytes: number;
 }
@@ -26,63 +31,63 @@ export interface DrainPlan {
   /** The obstacles to a drain, and other warnings for the operator. */
   reasons: string[];
   accounts: { home: number; held: number };
-  total: Amount;
+  total: BlobCountAndSize;
   /** The blobs that no other serving holder has, according to the ledger. */
-  unique: Amount;
+  unique: BlobCountAndSize;
   /** The blobs that have too few copies in the ledger, which the drain would replicate. */
-  lacking: Amount;
+  lacking: BlobCountAndSize;
   /**
    * The blobs that the ledger does not track: held for other nodes, or unreferenced. The drain itself looks for their
    * copies.
    */
-  unknown: Amount;
+  unknown: BlobCountAndSize;
   jobs: { running: number; queued: number };
   /** The linked files, which are never copied to other nodes. */
-  staying: Staying;
+  staying: LinkedFilesSummary;
   /** The tools, genomes and users that no other node can serve. Null if the coordinator could not be queried. */
-  unserved?: Unserved | null | undefined;
+  unserved?: DrainCoverageGaps | null | undefined;
   copies: number;
   domains: number;
   bytesPerSecond: number | null;
   estimateMs: number | null;
   /** The details behind `bytesPerSecond` and `estimateMs`. */
-  estimate?: Estimate;
+  estimate?: ReplicationTimeEstimate;
   /** The bundles that no serving member has. */
-  bundles?: UniqueBundle[];
+  bundles?: UnreplicatedBundle[];
 }
 
-export interface PlanDeps {
+export interface DrainPlanDeps {
   log: Pick<AccountLog, 'accounts'>;
   leases: LeaseSource;
   blobs: Pick<BlobStore, 'list'>;
   ledger: Pick<Ledger, 'blob'>;
-  holders: Holders;
-  blobRules?: BlobRules | undefined;
+  holders: HolderList;
+  blobRules?: BlobPlacementRules | undefined;
   jobs: { counts(): { queued: number; running: number } };
-  staying: (signal?: AbortSignal) => Promise<Staying>;
+  staying: (signal?: AbortSignal) => Promise<LinkedFilesSummary>;
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
   terms: () => Promise<{ copies: number; domains: number } | undefined>;
   /** Returns the replication rate measured since startup, if any. */
   bytesPerSecond: () => number | undefined;
 }
 
-export interface PlanOptions {
+export interface DrainPlanOptions {
   acceptCopies: number | undefined;
   copies: number;
-  limits?: LimitsNow;
+  limits?: EffectiveReplicationLimits;
   deadlineMs?: number;
 }
 
 export async function planDrain(
-  deps: PlanDeps,
-  { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: PlanOptions,
+  deps: DrainPlanDeps,
+  { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: DrainPlanOptions,
   signal?: AbortSignal,
 ): Promise<DrainPlan> {
   const terms = await deps.terms();
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
-  const domainOf = servingDomains(deps.holders);
-  const serving = servingHolders(deps.holders);
+  const domainOf = createServingDomainLookup(deps.holders);
+  const serving = listServingHolders(deps.holders);
   const domains = terms?.domains ?? new Set(serving.map((holder) => holder.domain)).size;
   const accounts = { home: 0, held: 0 };
   for await (const account of deps.log.accounts()) {
@@ -99,17 +104,21 @@ export async function planDrain(
       add(unknown, size);
       continue;
     }
-    const found = domainsOf(tracked, domainOf).size;
+    const found = getConfirmedFailureDomains(tracked, domainOf).size;
     if (found === 0) add(unique, size);
     if (found < copies) add(lacking, size);
     toSend += size * Math.max(0, copies - found);
   }
-  const time = estimate({ first: unique.bytes, further: toSend - unique.bytes }, deps.bytesPerSecond(), limits);
+  const time = estimateReplicationTime(
+    { first: unique.bytes, further: toSend - unique.bytes },
+    deps.bytesPerSecond(),
+    limits,
+  );
   const { queued, running } = deps.jobs.counts();
   const reasons: string[] = [];
   if (domains < copies) {
     reasons.push(
-      `${counted(domains, 'other institution or repository', 'other institutions or repositories')} ${domains === 1 ? 'is' : 'are'} available to hold copies, but the drain needs ${copies}`,
+      `${pluralise(domains, 'other institution or repository', 'other institutions or repositories')} ${domains === 1 ? 'is' : 'are'} available to hold copies, but the drain needs ${copies}`,
     );
   }
   if (terms === undefined) reasons.push('the coordinator cannot be reached now; a drain would wait for it');
@@ -118,11 +127,11 @@ export async function planDrain(
   );
   if (domains >= copies && withSpace.size < copies) {
     reasons.push(
-      `only ${withSpace.size} of ${domains} institutions and repositories have free space for the ${inBytes(lacking.bytes)} to copy; a drain may take longer or stall`,
+      `only ${withSpace.size} of ${domains} institutions and repositories have free space for the ${formatBytes(lacking.bytes)} to copy; a drain may take longer or stall`,
     );
   }
   const isHome = (account: string) => deps.leases.current(account) !== undefined;
-  const obstacles = await placementObstacles(deps, { all: deps.log.accounts(), isHome }, copies);
+  const obstacles = await findDrainPlacementBlockers(deps, { all: deps.log.accounts(), isHome }, copies);
   reasons.push(...obstacles);
   const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
@@ -133,7 +142,7 @@ export async function planDrain(
     );
   }
   if (deadlineMs !== undefined && (time.ms ?? time.waitMs) > deadlineMs) {
-    reasons.push(`copying may exceed the deadline of ${inTime(deadlineMs)} (drain.deadlineMinutes)`);
+    reasons.push(`copying may exceed the deadline of ${formatDuration(deadlineMs)} (drain.deadlineMinutes)`);
   }
   return {
     possible: domains >= copies && obstacles.length === 0 && !needsHome && !isTooMuch && terms !== undefined,
@@ -153,11 +162,11 @@ export async function planDrain(
   };
 }
 
-export function planText(plan: DrainPlan): string[] {
-  const amount = ({ blobs, bytes }: Amount) => `${counted(blobs, 'object')}, ${inBytes(bytes)}`;
+export function formatDrainPlan(plan: DrainPlan): string[] {
+  const amount = ({ blobs, bytes }: BlobCountAndSize) => `${pluralise(blobs, 'object')}, ${formatBytes(bytes)}`;
   const { accounts, total, unique, lacking, unknown, jobs, copies, domains, bytesPerSecond, estimateMs } = plan;
   const lines = [
-    `Accounts hosted on this node: ${accounts.home} (plus the ${accounts.held === 1 ? 'log' : 'logs'} of ${counted(accounts.held, 'other')})`,
+    `Accounts hosted on this node: ${accounts.home} (plus the ${accounts.held === 1 ? 'log' : 'logs'} of ${pluralise(accounts.held, 'other')})`,
     `Data: ${amount(total)}`,
     `  only on this node: ${amount(unique)}`,
     `  to copy: ${amount(lacking)}`,
@@ -165,18 +174,18 @@ export function planText(plan: DrainPlan): string[] {
     `Jobs: ${jobs.running} running, ${jobs.queued} waiting`,
     `Copies required: ${copies}; other institutions and repositories available: ${domains}`,
   ];
-  lines.push(...stayingText(plan.staying));
-  if (plan.unserved !== undefined) lines.push(...unservedText(plan.unserved));
-  lines.push(...bundlesText(plan.bundles ?? [], 'before'));
+  lines.push(...formatLinkedFilesSummary(plan.staying));
+  if (plan.unserved !== undefined) lines.push(...formatDrainCoverageGaps(plan.unserved));
+  lines.push(...formatUnreplicatedBundles(plan.bundles ?? [], 'before'));
   if (estimateMs === 0) lines.push('Nothing has to be copied: a drain takes as long as its running jobs.');
   else if (estimateMs !== null && bytesPerSecond !== null) {
     const basis =
       plan.estimate?.basis === 'cap'
         ? 'if the connection reaches the bandwidth limit'
-        : `at the measured rate of ${inBytes(bytesPerSecond)}/s`;
-    lines.push(`Copying takes about ${inTime(estimateMs)}, ${basis}.`);
+        : `at the measured rate of ${formatBytes(bytesPerSecond)}/s`;
+    lines.push(`Copying takes about ${formatDuration(estimateMs)}, ${basis}.`);
   } else lines.push('The copying time is unknown, because no transfer rate has been measured since startup.');
-  if (plan.estimate) lines.push(...limitsText(plan.estimate));
+  if (plan.estimate) lines.push(...describeReplicationLimits(plan.estimate));
   if (unknown.blobs > 0)
     lines.push(
       'The drain takes longer if the data held for other nodes also needs copies. A dry run does not check this.',
@@ -186,11 +195,11 @@ export function planText(plan: DrainPlan): string[] {
   return lines;
 }
 
-function emptyTotals(): Amount {
+function emptyTotals(): BlobCountAndSize {
   return { blobs: 0, bytes: 0 };
 }
 
-function add(amount: Amount, size: number): void {
+function add(amount: BlobCountAndSize, size: number): void {
   amount.blobs += 1;
   amount.bytes += size;
 }

@@ -4,18 +4,18 @@
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 
-export const QUIET_MS = 15_000;
-export const QUIET_AT_MOST_MS = 60_000;
+export const PAGE_IDLE_THRESHOLD_MS = 15_000;
+export const PAGE_IDLE_WAIT_MS_MAX = 60_000;
 const POLL_MS = 250;
 
 /**
  * Waits until no session has sent a request for `quietMs`, but at most `atMostMs`. `lastPolledAt` uses the monotonic
  * clock.
  */
-export async function untilQuiet(
+export async function waitUntilPagesStopPolling(
   deps: { clock: Clock; lastPolledAt: () => number | undefined },
   signal: AbortSignal,
-  { quietMs = QUIET_MS, atMostMs = QUIET_AT_MOST_MS }: { quietMs?: number; atMostMs?: number } = {},
+  { quietMs = PAGE_IDLE_THRESHOLD_MS, atMostMs = PAGE_IDLE_WAIT_MS_MAX }: { quietMs?: number; atMostMs?: number } = {},
 ): Promise<void> {
   const begun = deps.clock.monotonic();
   for (;;) {

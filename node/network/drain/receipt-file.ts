@@ -6,16 +6,16 @@ import { renameSync } from 'node:fs';
 import { type DataFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 
 export const RECEIPT_FILE = 'receipt.txt';
-export const FORMER_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
+export const OUTDATED_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
 
-export interface ReceiptKeeper {
+export interface DrainReceiptStore {
   save(receipt: string): void;
   retire(): void;
   /** The path of the receipt file, as shown to the operator. */
   readonly path: string;
 }
 
-export class ReceiptFile implements ReceiptKeeper {
+export class ReceiptFile implements DrainReceiptStore {
   constructor(private readonly folder: Pick<DataFolder, 'path' | 'file'>) {}
 
   get path(): string {
@@ -28,7 +28,7 @@ export class ReceiptFile implements ReceiptKeeper {
 
   retire(): void {
     try {
-      renameSync(this.path, this.folder.file(FORMER_RECEIPT_FILE));
+      renameSync(this.path, this.folder.file(OUTDATED_RECEIPT_FILE));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }

@@ -5,17 +5,17 @@
  * it is from this coordinator, for this node and this inventory.
  */
 import { z } from 'zod';
-import { type CompareAnswer, RECEIPT_KIND } from '../../../protocol/calls/handover.js';
+import { type InventoryComparisonResponse, RECEIPT_KIND } from '../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { counted, inBytes } from '../../../protocol/runtime/text/amounts.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { openToken } from '../../../protocol/trust/signed.js';
-import type { DataStep } from './data.js';
-import type { Handover } from './handover.js';
-import type { InventoryStep } from './inventory.js';
-import type { Drainable, StepContext, StepResult } from './part.js';
+import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { verifySignedToken } from '../../../protocol/trust/signed.js';
+import type { DataDrainStep } from './data.js';
+import type { CoordinatorDrainApi } from './handover.js';
+import type { InventoryDrainStep } from './inventory.js';
+import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
 const count = z.number().int().nonnegative();
 /** The receipt fields that the node uses. The others are for operators and `galaxy-coordinator receipt verify`. */
@@ -30,20 +30,20 @@ const receiptFieldsSchema = z.object({
   copiesLeast: count,
   root: z.string(),
 });
-export type ReadReceipt = z.output<typeof receiptFieldsSchema>;
+export type VerifiedDrainReceipt = z.output<typeof receiptFieldsSchema>;
 
 /**
  * Verifies a receipt's signature and that it matches `expected`, and returns its fields.
  * @throws `handover/receipt-invalid`
  */
-export function readReceipt(
+export function verifyOwnDrainReceipt(
   text: string,
   expected: { coordinator: string; node: string; root: string | undefined; boot: number },
-): ReadReceipt {
+): VerifiedDrainReceipt {
   const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
-  let read: { payload: ReadReceipt; signer: string };
+  let read: { payload: VerifiedDrainReceipt; signer: string };
   try {
-    read = openToken(text.trim(), RECEIPT_KIND, receiptFieldsSchema);
+    read = verifySignedToken(text.trim(), RECEIPT_KIND, receiptFieldsSchema);
   } catch (cause) {
     throw invalid('it is incomplete, changed, or not a receipt', cause);
   }
@@ -55,17 +55,25 @@ export function readReceipt(
   return payload;
 }
 
-export function receiptText({ number, accounts, blobs, bytes, copiesAsked, copiesLeast, root }: ReadReceipt): string[] {
+export function formatDrainReceiptSummary({
+  number,
+  accounts,
+  blobs,
+  bytes,
+  copiesAsked,
+  copiesLeast,
+  root,
+}: VerifiedDrainReceipt): string[] {
   return [
-    `Receipt ${number}: ${counted(blobs, 'object')} (${inBytes(bytes)}) and ${counted(accounts, 'account')}, each with at least ${counted(copiesLeast, 'other verified holder')} (${copiesAsked} required).`,
+    `Receipt ${number}: ${pluralise(blobs, 'object')} (${formatBytes(bytes)}) and ${pluralise(accounts, 'account')}, each with at least ${pluralise(copiesLeast, 'other verified holder')} (${copiesAsked} required).`,
     `Merkle root of the inventory: ${root}`,
   ];
 }
 
-export interface ReceiptDeps {
-  handover: Pick<Handover, 'compare' | 'receipt'>;
-  inventory: Pick<InventoryStep, 'root' | 'forget'>;
-  data: Pick<DataStep, 'distrust'>;
+export interface ReceiptDrainStepDeps {
+  handover: Pick<CoordinatorDrainApi, 'compare' | 'receipt'>;
+  inventory: Pick<InventoryDrainStep, 'root' | 'forget'>;
+  data: Pick<DataDrainStep, 'distrust'>;
   /** Throws if the receipt is not valid for the inventory with this Merkle root. */
   check: (receipt: string, root: string) => unknown;
   clock: Clock;
@@ -74,7 +82,7 @@ export interface ReceiptDeps {
 /** Backoff for polling the verification's progress, which takes long for a large inventory. */
 const POLL_BACKOFF = { firstMs: 100, mostMs: 2000 };
 
-export class ReceiptStep implements Drainable {
+export class ReceiptDrainStep implements NodeDrainStep {
   readonly name = 'receipt';
   readonly say = 'waiting for the coordinator to verify the copies on other nodes and sign the receipt';
   readonly bar = 'comparing';
@@ -83,9 +91,9 @@ export class ReceiptStep implements Drainable {
   /** The number of the verification round. Incremented each time the drain returns to copying. */
   private round = 1;
 
-  constructor(private readonly deps: ReceiptDeps) {}
+  constructor(private readonly deps: ReceiptDrainStepDeps) {}
 
-  async run(context: StepContext): Promise<StepResult> {
+  async run(context: DrainStepContext): Promise<DrainStepResult> {
     const { handover, inventory, data, check } = this.deps;
     const { root } = inventory;
     if (root === undefined) return { backTo: 'inventory' };
@@ -117,7 +125,10 @@ export class ReceiptStep implements Drainable {
   }
 
   /** Polls the coordinator and reports progress until the verification has finished. */
-  private async waitForVerification(root: string, { signal, report, unsafe }: StepContext): Promise<CompareAnswer> {
+  private async waitForVerification(
+    root: string,
+    { signal, report, unsafe }: DrainStepContext,
+  ): Promise<InventoryComparisonResponse> {
     for (let polls = 0; ; polls++) {
       const response = await this.deps.handover.compare(root, this.round, signal);
       const { state, checked, total, missing } = response;
@@ -127,11 +138,11 @@ export class ReceiptStep implements Drainable {
         bytes: total.bytes - checked.bytes,
         bytesDone: checked.bytes,
         bytesTotal: total.bytes,
-        say: `${checked.objects} of ${counted(total.objects, 'object')} checked${lacking}`,
+        say: `${checked.objects} of ${pluralise(total.objects, 'object')} checked${lacking}`,
       });
       if (missing.objects > 0) unsafe(missing);
       if (state !== 'comparing') return response;
-      await sleep(this.deps.clock, pauseAfter(polls, POLL_BACKOFF), signal);
+      await sleep(this.deps.clock, getExponentialDelayMs(polls, POLL_BACKOFF), signal);
     }
   }
 

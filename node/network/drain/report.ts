@@ -1,8 +1,8 @@
 /** A drain's status and progress, as shown by the `drain` and `status` commands and on the operator's page. */
 
-import { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
-import type { Unsafe } from './handover.js';
-import type { Left } from './part.js';
+import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import type { UnsafeDataSummary } from './handover.js';
+import type { RemainingDrainWork } from './step.js';
 
 export interface DrainStatus {
   state: 'serving' | 'draining' | 'drained';
@@ -20,7 +20,7 @@ export interface DrainStatus {
   estimateMs: number | null;
   /** The reason why the drain is currently blocked, if it is. */
   waiting: string | null;
-  unsafe: Unsafe | null;
+  unsafe: UnsafeDataSummary | null;
   receipt: string | null;
   text: string[];
 }
@@ -44,32 +44,38 @@ export interface DrainProgress extends Record<string, unknown> {
 /** Maximum number of unsafe items that the readable output lists. */
 const LISTED_MAX = 20;
 
-export function describeLeft(left: Left | undefined, bytesPerSecond: number | undefined): string | undefined {
+export function describeRemainingDrainWork(
+  left: RemainingDrainWork | undefined,
+  bytesPerSecond: number | undefined,
+): string | undefined {
   if (left === undefined || left.objects === 0) return undefined;
-  const parts = [left.say ?? `${counted(left.objects, 'object')} left`];
-  if (left.bytes) parts.push(inBytes(left.bytes));
+  const parts = [left.say ?? `${pluralise(left.objects, 'object')} left`];
+  if (left.bytes) parts.push(formatBytes(left.bytes));
   if (left.bytes && bytesPerSecond) {
-    parts.push(`${inBytes(bytesPerSecond)}/s`, `about ${inTime((left.bytes * 1000) / bytesPerSecond)} left`);
+    parts.push(
+      `${formatBytes(bytesPerSecond)}/s`,
+      `about ${formatDuration((left.bytes * 1000) / bytesPerSecond)} left`,
+    );
   }
   return parts.join(', ');
 }
 
-export function statusText(status: Omit<DrainStatus, 'text'>, left: Left | undefined): string[] {
+export function formatDrainStatus(status: Omit<DrainStatus, 'text'>, left: RemainingDrainWork | undefined): string[] {
   if (status.state === 'serving') return [];
   if (status.state === 'drained') {
     return ['Drained: the receipt has been issued. The node only redirects requests and will exit soon.'];
   }
   const lines = [`Draining: ${status.say ?? 'beginning'}.`];
-  const more = describeLeft(left, status.bytesPerSecond ?? undefined);
+  const more = describeRemainingDrainWork(left, status.bytesPerSecond ?? undefined);
   if (more !== undefined) lines.push(`  ${more}.`);
   if (status.waiting !== null) lines.push(`  Waiting: ${status.waiting}`);
-  if (status.unsafe !== null) lines.push(...unsafeText(status.unsafe));
+  if (status.unsafe !== null) lines.push(...formatUnsafeDataSummary(status.unsafe));
   if (status.overdue) lines.push('  The deadline has passed; the drain continues.');
   return lines;
 }
 
-export function unsafeText({ objects, bytes, first }: Unsafe): string[] {
-  const lines = [`Not safe elsewhere yet: ${counted(objects, 'object')}, ${inBytes(bytes)}.`];
+export function formatUnsafeDataSummary({ objects, bytes, first }: UnsafeDataSummary): string[] {
+  const lines = [`Not safe elsewhere yet: ${pluralise(objects, 'object')}, ${formatBytes(bytes)}.`];
   for (const { kind, id, reason } of first.slice(0, LISTED_MAX)) lines.push(`  ${kind} ${id}: ${reason}`);
   if (objects > Math.min(first.length, LISTED_MAX)) {
     lines.push(`  … and ${objects - Math.min(first.length, LISTED_MAX)} more`);

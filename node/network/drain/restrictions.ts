@@ -1,16 +1,20 @@
 /** Explains how placement rules prevent a drain from completing. */
-import type { BlobRule, BlobRules } from '../../../protocol/placement/blob-rules.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { type Holders, servingHolders } from '../replication/holders.js';
+import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { type HolderList, listServingHolders } from '../replication/holders.js';
 
-export function whyTooFewHolders(rule: BlobRule | undefined, holders: Holders, copies: number): string | undefined {
+export function explainTooFewAllowedHolders(
+  rule: BlobPlacementRule | undefined,
+  holders: HolderList,
+  copies: number,
+): string | undefined {
   if (rule === undefined) return undefined;
   const isAllowed = ({ peer }: { peer: string }) => rule.whyNot(peer) === undefined;
   if (rule.localTo !== undefined) {
-    if (servingHolders({ list: () => holders.list() }).some(isAllowed)) return undefined;
+    if (listServingHolders({ list: () => holders.list() }).some(isAllowed)) return undefined;
     return `local-only data needs another serving node of ${rule.localTo}`;
   }
-  const serving = servingHolders(holders);
+  const serving = listServingHolders(holders);
   const allowed = new Set(serving.filter(isAllowed).map(({ domain }) => domain)).size;
   const refused = serving.find((holder) => !isAllowed(holder));
   if (allowed >= copies || refused === undefined) return undefined;
@@ -20,14 +24,14 @@ export function whyTooFewHolders(rule: BlobRule | undefined, holders: Holders, c
 /**
  * Lists the placement rules that would block a drain, each with the number of affected accounts. For `drain --dry-run`.
  */
-export async function placementObstacles(
-  { blobRules, holders }: { blobRules?: BlobRules | undefined; holders: Holders },
+export async function findDrainPlacementBlockers(
+  { blobRules, holders }: { blobRules?: BlobPlacementRules | undefined; holders: HolderList },
   accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },
   copies: number,
 ): Promise<string[]> {
   if (blobRules === undefined || blobRules.policy.isUnused) return [];
   const { policy } = blobRules;
-  const nodes = servingHolders({ list: () => holders.list() }).filter(({ kind }) => kind === 'node');
+  const nodes = listServingHolders({ list: () => holders.list() }).filter(({ kind }) => kind === 'node');
   const obstacles = new Map<string, number>();
   for await (const account of accounts.all) {
     await policy.learn(account);
@@ -36,8 +40,8 @@ export async function placementObstacles(
       refusals.length > 0 && refusals.every(Boolean)
         ? `no other node may be the home, because ${refusals[0]}`
         : undefined;
-    const reason = noHome ?? whyTooFewHolders(blobRules.ruleFor([{ account }]), holders, copies);
+    const reason = noHome ?? explainTooFewAllowedHolders(blobRules.ruleFor([{ account }]), holders, copies);
     if (reason !== undefined) obstacles.set(reason, (obstacles.get(reason) ?? 0) + 1);
   }
-  return Array.from(obstacles, ([reason, count]) => `for ${counted(count, 'account')}, ${reason}`);
+  return Array.from(obstacles, ([reason, count]) => `for ${pluralise(count, 'account')}, ${reason}`);
 }

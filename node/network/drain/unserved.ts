@@ -1,8 +1,17 @@
 /** Finds the tools, reference data and users that no other node can serve, for `drain --dry-run`. */
-import { type Fingerprint, fingerprintOf, withoutCode } from '../../../protocol/account/catalog.js';
-import { describeNeed, LOCAL_DIGEST, type Need, type Reference } from '../../../protocol/account/needs.js';
-import { ACCOUNTS_PER_CALL_MAX, NEEDS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
+import {
+  fingerprintRequirement,
+  type RequirementFingerprint,
+  stripCodeFingerprint,
+} from '../../../protocol/account/catalog.js';
+import {
+  describeRunRequirement,
+  LOCAL_DIGEST_PREFIX,
+  type ReferenceDataEntry,
+  type RunRequirement,
+} from '../../../protocol/account/needs.js';
+import { ACCOUNTS_PER_CALL_MAX, REQUIREMENTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 
 interface UnservedUser<N> {
   account: string;
@@ -11,31 +20,35 @@ interface UnservedUser<N> {
   needs: N[];
 }
 
-export interface Unserved {
+export interface DrainCoverageGaps {
   tools: { id: string; version: string }[];
-  references: Reference[];
-  users: UnservedUser<Need>[];
+  references: ReferenceDataEntry[];
+  users: UnservedUser<RunRequirement>[];
   /** Number of serving nodes that do not advertise their tools, and are assumed to have none. */
   unknownNodes: number;
 }
 
-export interface UnservedQuestions {
-  unique(needs: Fingerprint[], signal?: AbortSignal): Promise<{ needs: Fingerprint[]; unknown: number }>;
-  unserved(accounts: string[], signal?: AbortSignal): Promise<UnservedUser<Fingerprint>[]>;
+export interface ToolCoverageQueries {
+  unique(
+    needs: RequirementFingerprint[],
+    signal?: AbortSignal,
+  ): Promise<{ needs: RequirementFingerprint[]; unknown: number }>;
+  unserved(accounts: string[], signal?: AbortSignal): Promise<UnservedUser<RequirementFingerprint>[]>;
 }
 
 const LINES_PER_LIST_MAX = 50;
 
-export async function findUnserved(
-  coordinator: UnservedQuestions,
-  local: { capabilities: readonly Need[]; accounts: readonly string[] },
+export async function findDrainCoverageGaps(
+  coordinator: ToolCoverageQueries,
+  local: { capabilities: readonly RunRequirement[]; accounts: readonly string[] },
   signal?: AbortSignal,
-): Promise<Unserved> {
-  const known = new Map(local.capabilities.map((need) => [withoutCode(fingerprintOf(need)), need]));
-  const named = (needs: Fingerprint[]) => deduplicateNeeds(needs.flatMap((need) => known.get(withoutCode(need)) ?? []));
-  const found: Unserved = { tools: [], references: [], users: [], unknownNodes: 0 };
-  for (const left = deduplicateNeeds(local.capabilities).map(fingerprintOf); left.length > 0; ) {
-    const { needs, unknown } = await coordinator.unique(left.splice(0, NEEDS_PER_CALL_MAX), signal);
+): Promise<DrainCoverageGaps> {
+  const known = new Map(local.capabilities.map((need) => [stripCodeFingerprint(fingerprintRequirement(need)), need]));
+  const named = (needs: RequirementFingerprint[]) =>
+    deduplicateNeeds(needs.flatMap((need) => known.get(stripCodeFingerprint(need)) ?? []));
+  const found: DrainCoverageGaps = { tools: [], references: [], users: [], unknownNodes: 0 };
+  for (const left = deduplicateNeeds(local.capabilities).map(fingerprintRequirement); left.length > 0; ) {
+    const { needs, unknown } = await coordinator.unique(left.splice(0, REQUIREMENTS_PER_CALL_MAX), signal);
     found.unknownNodes = unknown;
     for (const need of named(needs)) {
       if (need.kind === 'tool') found.tools.push({ id: need.id, version: need.version });
@@ -53,11 +66,12 @@ export async function findUnserved(
  * Deduplicates needs. Reference data is listed without a digest and with each known one; the content digest is
  * preferred.
  */
-function deduplicateNeeds(needs: readonly Need[]): Need[] {
-  const isHashed = (need: Need) => need.kind === 'reference' && need.digest?.startsWith(LOCAL_DIGEST) === false;
-  const distinct = new Map<string, Need>();
+function deduplicateNeeds(needs: readonly RunRequirement[]): RunRequirement[] {
+  const isHashed = (need: RunRequirement) =>
+    need.kind === 'reference' && need.digest?.startsWith(LOCAL_DIGEST_PREFIX) === false;
+  const distinct = new Map<string, RunRequirement>();
   for (const need of needs)
-    if (isHashed(need) || !distinct.has(describeNeed(need))) distinct.set(describeNeed(need), need);
+    if (isHashed(need) || !distinct.has(describeRunRequirement(need))) distinct.set(describeRunRequirement(need), need);
   return [...distinct.values()];
 }
 
@@ -65,7 +79,7 @@ function deduplicateNeeds(needs: readonly Need[]): Need[] {
  * Formats the tools, reference data and users that depend on this node. `unserved` is null if the coordinator was
  * unavailable.
  */
-export function unservedText(unserved: Unserved | null): string[] {
+export function formatDrainCoverageGaps(unserved: DrainCoverageGaps | null): string[] {
   if (unserved === null) {
     return [
       'Cannot list the tools and reference data that only this node has: this requires a running coordinator of version 0.3.0 or later.',
@@ -76,7 +90,7 @@ export function unservedText(unserved: Unserved | null): string[] {
   const users = unserved.users.map(({ username, needs }) =>
     needs.length === 0
       ? `${username}: no other node can host this account`
-      : `${username} needs ${needs.map(describeNeed).join(', ')}`,
+      : `${username} needs ${needs.map(describeRunRequirement).join(', ')}`,
   );
   const lines = [
     ...formatList('Tools that no other node has', tools),
@@ -86,7 +100,7 @@ export function unservedText(unserved: Unserved | null): string[] {
   if (lines.length === 0) return ['Other nodes have all tools and reference data of this node.'];
   if (unserved.unknownNodes > 0) {
     lines.push(
-      `These lists ignore ${counted(unserved.unknownNodes, 'node')} of an older version, whose tools and reference data are unknown.`,
+      `These lists ignore ${pluralise(unserved.unknownNodes, 'node')} of an older version, whose tools and reference data are unknown.`,
     );
   }
   return lines;

@@ -7,17 +7,17 @@
  * new home.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import type { AccountUploads } from '../homes/hand-over.js';
-import { type Drainable, endOfStep, type StepContext, type StepResult } from './part.js';
+import type { UploadHandoverControl } from '../homes/hand-over.js';
+import { type DrainStepContext, type DrainStepResult, getDrainStepDeadline, type NodeDrainStep } from './step.js';
 
-export interface LeavingUploads extends AccountUploads {
+export interface DrainUploadControl extends UploadHandoverControl {
   close(reason: string): void;
   reopen(): void;
   /** Snapshots the upload requests in progress. `left` counts how many of those are still sending. */
   underWay(): { readonly left: number };
 }
 
-export interface LeavingJobs {
+export interface DrainJobControl {
   /** Stops starting jobs. With `keepUploads`, jobs that turn this node's uploaded files into datasets still start. */
   stopTaking(options: { keepUploads: boolean }): void;
   resumeTaking(): void;
@@ -30,7 +30,7 @@ export interface LeavingJobs {
   abandon(job: string): Promise<void>;
 }
 
-export interface LeavingReferences {
+export interface PendingReferenceDigests {
   /**
    * Number of reference data digests still being computed. Jobs that move without theirs could never run on another
    * node.
@@ -38,18 +38,18 @@ export interface LeavingReferences {
   readonly digestsLeft: number;
 }
 
-export const LOOK_MS = 250;
+export const DRAIN_STEP_POLL_MS = 250;
 
-export class UploadsStep implements Drainable {
+export class UploadsDrainStep implements NodeDrainStep {
   readonly name = 'uploads';
   readonly say = 'waiting for uploads to finish';
   private endMs: number | undefined;
 
   constructor(
     private readonly deps: {
-      uploads: LeavingUploads;
-      jobs: LeavingJobs;
-      references?: LeavingReferences | undefined;
+      uploads: DrainUploadControl;
+      jobs: DrainJobControl;
+      references?: PendingReferenceDigests | undefined;
       clock: Clock;
     },
     private readonly options: { uploadsMs: number },
@@ -59,9 +59,9 @@ export class UploadsStep implements Drainable {
     this.deps.jobs.stopTaking({ keepUploads: true });
   }
 
-  async run({ since, signal, report }: StepContext): Promise<StepResult> {
+  async run({ since, signal, report }: DrainStepContext): Promise<DrainStepResult> {
     const { uploads, jobs, references, clock } = this.deps;
-    this.endMs ??= endOfStep(clock, since, this.options.uploadsMs);
+    this.endMs ??= getDrainStepDeadline(clock, since, this.options.uploadsMs);
     const sending = uploads.underWay();
     for (;;) {
       const digests = references?.digestsLeft ?? 0;
@@ -71,7 +71,7 @@ export class UploadsStep implements Drainable {
         ...(digests > 0 && { say: 'hashing the reference data that submitted jobs and workflows use' }),
       });
       if (left === 0 || clock.monotonic() >= this.endMs) return undefined;
-      await sleep(clock, LOOK_MS, signal);
+      await sleep(clock, DRAIN_STEP_POLL_MS, signal);
     }
   }
 

@@ -1,22 +1,22 @@
 /** Tracks a drain's progress (current step, remaining work, rate and reason for waiting) and notifies listeners. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Pace } from '../../../protocol/runtime/pace.js';
+import { ProgressRateMeter } from '../../../protocol/runtime/rate-meter.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import type { Unsafe } from './handover.js';
-import type { JournalRecord } from './journal.js';
-import type { Drainable, Left } from './part.js';
-import { type DrainProgress, type DrainStatus, describeLeft, statusText } from './report.js';
+import type { UnsafeDataSummary } from './handover.js';
+import type { DrainJournalRecord } from './journal.js';
+import { type DrainProgress, type DrainStatus, describeRemainingDrainWork, formatDrainStatus } from './report.js';
+import type { NodeDrainStep, RemainingDrainWork } from './step.js';
 
 const NOTIFY_INTERVAL_MS = 500;
 const LISTENERS_MAX = 1000;
 
-export class DrainView {
-  private readonly pace = new Pace();
+export class DrainProgressTracker {
+  private readonly pace = new ProgressRateMeter();
   private readonly listeners = new Listeners();
-  private step: Pick<Drainable, 'name' | 'say' | 'bar'> | undefined;
-  private left: Left | undefined;
+  private step: Pick<NodeDrainStep, 'name' | 'say' | 'bar'> | undefined;
+  private left: RemainingDrainWork | undefined;
   private problem: string | undefined;
-  private unsafe: Unsafe | undefined;
+  private unsafe: UnsafeDataSummary | undefined;
   private overdue = false;
   private notifiedAt = Number.NEGATIVE_INFINITY;
 
@@ -27,7 +27,7 @@ export class DrainView {
     return this.listeners.add(listener);
   }
 
-  enter(step: Pick<Drainable, 'name' | 'say' | 'bar'>): void {
+  enter(step: Pick<NodeDrainStep, 'name' | 'say' | 'bar'>): void {
     if (this.step?.name === step.name) return;
     this.step = step;
     this.left = undefined;
@@ -38,7 +38,7 @@ export class DrainView {
     this.notifiedAt = Number.NEGATIVE_INFINITY;
   }
 
-  report(left: Left): void {
+  report(left: RemainingDrainWork): void {
     this.left = left;
     this.problem = undefined;
     const at = this.deps.clock.monotonic();
@@ -54,7 +54,7 @@ export class DrainView {
   }
 
   /** Records the items for which the coordinator found too few copies. */
-  found(unsafe: Unsafe | undefined): void {
+  found(unsafe: UnsafeDataSummary | undefined): void {
     this.unsafe = unsafe;
     this.tell();
   }
@@ -74,7 +74,7 @@ export class DrainView {
   }
 
   /** The data that the coordinator found unsafe. Undefined before the verification, or if everything is safe. */
-  get notSafe(): Unsafe | undefined {
+  get notSafe(): UnsafeDataSummary | undefined {
     return this.unsafe;
   }
 
@@ -84,7 +84,7 @@ export class DrainView {
 
   /** Describes the current step, for example "copying data to other nodes: 3 objects to copy, 2.0 MB". */
   doing(): string {
-    const more = describeLeft(this.left, this.pace.perSecond());
+    const more = describeRemainingDrainWork(this.left, this.pace.perSecond());
     return `${this.step?.say ?? 'beginning'}${more === undefined ? '' : `: ${more}`}`;
   }
 
@@ -110,8 +110,8 @@ export class DrainView {
 
   status(
     state: DrainStatus['state'],
-    steps: readonly Drainable[],
-    record: Readonly<JournalRecord> | undefined,
+    steps: readonly NodeDrainStep[],
+    record: Readonly<DrainJournalRecord> | undefined,
   ): DrainStatus {
     const { left } = this;
     const bytesPerSecond = this.bytesPerSecond();
@@ -132,7 +132,7 @@ export class DrainView {
       unsafe: this.unsafe ?? null,
       receipt: record?.receipt ?? null,
     };
-    return { ...status, text: statusText(status, left) };
+    return { ...status, text: formatDrainStatus(status, left) };
   }
 
   /** Notifies the listeners of a change. */

@@ -2,13 +2,13 @@
  * This folder is the node's side of erasing an account. This file defines the authority that orders erasures: the
  * coordinator for a member (peers/erasure-client.ts), and otherwise the node itself.
  */
-import type { HolderStatus } from '../../../protocol/calls/erasure.js';
+import type { HolderErasureStatus } from '../../../protocol/calls/erasure.js';
 import type { ErasedFiles } from '../../../protocol/erasure/erased-files.js';
-import type { ErasureHolder } from '../../../protocol/erasure/eraser.js';
+import type { ErasureHooks } from '../../../protocol/erasure/eraser.js';
 import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 
-export interface ErasureAuthority extends Pick<ErasureHolder, 'unsharedFiles'> {
+export interface ErasureAuthority extends Pick<ErasureHooks, 'unsharedFiles'> {
   /**
    * Throws if this node may not erase the account. Otherwise counts the account's libraries and log entries in the
    * repository.
@@ -16,13 +16,13 @@ export interface ErasureAuthority extends Pick<ErasureHolder, 'unsharedFiles'> {
   check(account: string): Promise<{ libraries: number; entries: number }>;
   /** Orders the account's erasure, and resolves when the tombstone is on this node's disk. */
   order(account: string): Promise<void>;
-  holders(account: string): Promise<HolderStatus[]>;
+  holders(account: string): Promise<HolderErasureStatus[]>;
 }
 
-export function localAuthority(deps: {
+export function createLocalErasureAuthority(deps: {
   tombstones: Tombstones;
   files: ErasedFiles;
-  self: () => Omit<HolderStatus, 'state'>;
+  self: () => Omit<HolderErasureStatus, 'state'>;
   clock: Pick<Clock, 'now'>;
 }): ErasureAuthority {
   const { tombstones, files, self, clock } = deps;

@@ -1,4 +1,4 @@
-import { SHOWN_KINDS } from '../../../protocol/account/records.js';
+import { SHAREABLE_ITEM_KINDS } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 
 /** Removes an erased account from the sharing lists of the items that this node's users own. */
@@ -6,7 +6,7 @@ export async function removeFromShares(
   { log, leases }: { log: Pick<AccountLog, 'listedFor' | 'append'>; leases: LeaseSource },
   erased: string,
 ): Promise<void> {
-  for (const kind of SHOWN_KINDS) {
+  for (const kind of SHAREABLE_ITEM_KINDS) {
     for await (const { id, account } of log.listedFor(erased, kind)) {
       if (leases.current(account) === undefined) continue;
       await log.append(account, () => [{ type: `${kind}.shared`, payload: { id, with: { [erased]: null } } }]);

@@ -2,14 +2,18 @@
 
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import type { SegmentRun, Vector } from '../../../protocol/log/segment.js';
-import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
+import type { SegmentEntryBatch, VersionVector } from '../../../protocol/log/segment.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
+import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 
-export type HeldLog = Pick<AccountLog, 'vector' | 'read'>;
+export type LocalLogReader = Pick<AccountLog, 'vector' | 'read'>;
 
 /** Returns the token of the newest coordinator-signed lease found in the account's local segments. */
-export async function newestLease(log: HeldLog, account: string, coordinator: string): Promise<string | undefined> {
+export async function findNewestLeaseToken(
+  log: LocalLogReader,
+  account: string,
+  coordinator: string,
+): Promise<string | undefined> {
   const vector = await log.vector(account);
   const header = await readHeader(log, vector, Object.keys(vector).sort().at(-1) ?? '');
   if (header === undefined || header.key.epoch === 0) return undefined;
@@ -17,7 +21,7 @@ export async function newestLease(log: HeldLog, account: string, coordinator: st
 }
 
 /** Returns the node that writes an account that is not in the directory, such as an anonymous user's. */
-export async function unclaimedAt(log: HeldLog, account: string): Promise<string | undefined> {
+export async function findUnregisteredAccountNode(log: LocalLogReader, account: string): Promise<string | undefined> {
   const vector = await log.vector(account);
   const header = await readHeader(log, vector, Object.keys(vector).sort().at(-1) ?? '');
   return header?.key.epoch === 0 ? checkLease(header.lease, { coordinator: undefined }).node : undefined;
@@ -27,7 +31,7 @@ export async function unclaimedAt(log: HeldLog, account: string): Promise<string
  * Whether this node has every entry that the account's local segments are based on. If so, only the newest changes can
  * be missing.
  */
-export async function hasNoGap(log: HeldLog, account: string): Promise<boolean> {
+export async function isAccountLogGapFree(log: LocalLogReader, account: string): Promise<boolean> {
   const vector = await log.vector(account);
   for (const segment of Object.keys(vector)) {
     const base = (await readHeader(log, vector, segment))?.base ?? {};
@@ -37,7 +41,11 @@ export async function hasNoGap(log: HeldLog, account: string): Promise<boolean> 
 }
 
 /** Reads only a segment's header, by reading from just after its last entry. */
-async function readHeader(log: HeldLog, vector: Vector, segment: string): Promise<SegmentRun | undefined> {
+async function readHeader(
+  log: LocalLogReader,
+  vector: VersionVector,
+  segment: string,
+): Promise<SegmentEntryBatch | undefined> {
   const key = parseSegmentKey(segment);
   return key && log.read(key, (vector[segment]?.seq ?? 0) + 1, 1);
 }

@@ -6,17 +6,17 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { Homes } from '../homes/homes.js';
-import { type Heard, newest } from './way.js';
+import type { AccountHomeManager } from '../homes/homes.js';
+import { type AccountSearchResult, maxByEpoch } from './choose-route.js';
 
-export interface OwnLeasesDeps {
+export interface StaleLeaseDetectorDeps {
   self: string;
   leases: Pick<HeldLeases, 'current' | 'onChange'>;
-  homes: Pick<Homes, 'leave'>;
-  search(account: string): Promise<Heard>;
+  homes: Pick<AccountHomeManager, 'leave'>;
+  search(account: string): Promise<AccountSearchResult>;
   clock: Clock;
   logger: Logger;
 }
@@ -37,16 +37,16 @@ const RETRY_MS = 5000;
  */
 const CHECK_VALID_MS = 5 * 60_000;
 
-export class OwnLeases {
-  private checks = new Recent<string, Check>(CHECKS_MAX);
+export class StaleLeaseDetector {
+  private checks = new LruCache<string, Check>(CHECKS_MAX);
   private wasConfirmed = false;
 
-  constructor(private readonly deps: OwnLeasesDeps) {}
+  constructor(private readonly deps: StaleLeaseDetectorDeps) {}
 
   /** Records that the coordinator has confirmed this node's leases, and clears the cached checks. */
   confirmed(): void {
     this.wasConfirmed = true;
-    this.checks = new Recent(CHECKS_MAX);
+    this.checks = new LruCache(CHECKS_MAX);
   }
 
   /**
@@ -78,7 +78,7 @@ export class OwnLeases {
   private async compare(account: string): Promise<boolean> {
     const { self, leases, search } = this.deps;
     const others = (await search(account)).words.filter(({ peer }) => peer !== self);
-    const last = newest(others.map(({ lease }) => lease));
+    const last = maxByEpoch(others.map(({ lease }) => lease));
     const held = leases.current(account);
     if (last && held && last.epoch > held.epoch && last.home !== self)
       await this.releaseAccount(account, last.epoch, last.home);

@@ -1,23 +1,23 @@
 /**
  * Chooses where this node sends a request for an account that it does not serve. Normally the directory names the home.
  * If that home cannot accept the request directly, it is relayed to the coordinator's gateway, which waits for moves
- * and replaces dead homes. While the coordinator is down, `Detours` queries the members.
+ * and replaces dead homes. While the coordinator is down, `FallbackRouter` queries the members.
  */
-import type { Whom } from '../../../protocol/calls/detour.js';
+import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import type { BlobOwner } from '../../../protocol/calls/placement.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
 import { entranceErrors, type ProxyRules } from '../../../protocol/placement/proxies.js';
-import { clientOf } from '../../../protocol/runtime/addresses.js';
+import { getClientNetworkKey } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
-import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Quota } from '../../../protocol/wire/quota.js';
-import { isUpgradedVersion } from '../../../protocol/wire/versions.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
+import { isAtLeastVersion030 } from '../../../protocol/wire/versions.js';
 import type { Directory } from '../../accounts/directory.js';
-import { awaitArrival, type HomeGate } from '../homes/home-gate.js';
-import { ARRIVAL_WAIT_MS } from '../homes/homes.js';
-import type { Destination } from './way.js';
+import { type AccountHomeGate, waitForAccountArrival } from '../homes/home-gate.js';
+import { ACCOUNT_ARRIVAL_WAIT_MS } from '../homes/homes.js';
+import type { ProxyDestination } from './choose-route.js';
 
 export type ProxyRoute =
   /** Handle the request on this node, which serves the account, does not know it, or may not proxy for it. */
@@ -26,8 +26,8 @@ export type ProxyRoute =
   | { to: 'peer'; peer: string; homeUrl?: string | undefined }
   | { to: 'forbidden'; error: Error; homeUrl: string | undefined };
 
-export interface RouteQuery {
-  whom: Whom;
+export interface ProxyRouteQuery {
+  whom: AccountIdOrLogin;
   /** The IP address of the caller. */
   client: string;
   /** Whether the request is proxied in normal operation too, rather than only while the coordinator is down. */
@@ -40,12 +40,12 @@ export interface ProxyRoutesDeps {
   self: string;
   coordinator: string;
   rules: ProxyRules;
-  /** The fallback router (`Detours`), used while the coordinator is down. */
-  guide: HomeGate & {
+  /** The fallback router (`FallbackRouter`), used while the coordinator is down. */
+  guide: AccountHomeGate & {
     readonly isNeeded: boolean;
     readonly isRecent: boolean;
-    destinationOf(target: Whom, client: string): Promise<Destination | undefined>;
-    forget(target: Whom): void;
+    destinationOf(target: AccountIdOrLogin, client: string): Promise<ProxyDestination | undefined>;
+    forget(target: AccountIdOrLogin): void;
     connectTo(home: string, account: string): void;
   };
   directory: Pick<Directory, 'byId' | 'find'> & { locate(account: string): Promise<{ home: string }> };
@@ -75,9 +75,9 @@ const LOOKUPS_PER_CLIENT_MINUTE = 3000;
 export class ProxyRoutes {
   /** Monotonic time of the last proxied request. A drained node delays its exit while such requests arrive. */
   lastProxiedAt: number | undefined;
-  private readonly homes = new Recent<string, { homed: LocatedAccount; until: number }>(HOMES_MAX);
+  private readonly homes = new LruCache<string, { homed: LocatedAccount; until: number }>(HOMES_MAX);
   private readonly lookups = new Map<string, Promise<LocatedAccount | undefined>>();
-  private readonly quota = new Quota({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
+  private readonly quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
   constructor(private readonly deps: ProxyRoutesDeps) {}
 
@@ -96,7 +96,7 @@ export class ProxyRoutes {
   /** Whether requests can be relayed through the coordinator, which must be connected and run 0.3.0 or later. */
   get canRelay(): boolean {
     const { registered, coordinatorVersion } = this.deps.registration;
-    return registered && isUpgradedVersion(coordinatorVersion);
+    return registered && isAtLeastVersion030(coordinatorVersion);
   }
 
   /** The URL at which clients can reach this node without a proxy. */
@@ -105,7 +105,7 @@ export class ProxyRoutes {
   }
 
   /** Whether this home node lets `peer` proxy requests for the account. Does not authenticate the user. */
-  async accepts(peer: string, target: Whom | undefined): Promise<boolean> {
+  async accepts(peer: string, target: AccountIdOrLogin | undefined): Promise<boolean> {
     const { coordinator, guide, rules } = this.deps;
     if (peer === coordinator || guide.isRecent || rules.isEntrance(peer)) return true;
     return rules.isProxyFor(target && (await this.heldAccount(target)), peer);
@@ -113,9 +113,9 @@ export class ProxyRoutes {
 
   /**
    * Chooses the route for a request.
-   * @throws `entrance/busy`, the errors of `Detours.wayTo`, or a timeout if the account is still arriving or leaving
+   * @throws `entrance/busy`, the errors of `FallbackRouter.wayTo`, or a timeout if the account is still arriving or leaving
    */
-  async choose(query: RouteQuery): Promise<ProxyRoute> {
+  async choose(query: ProxyRouteQuery): Promise<ProxyRoute> {
     const { guide, rules, self, coordinator } = this.deps;
     const { whom, client, isAlwaysProxied } = query;
     if (guide.isNeeded) {
@@ -143,13 +143,13 @@ export class ProxyRoutes {
     // This call replaces a dead home, as the gateway would.
     const { home } = await this.deps.directory.locate(located.account);
     if (home !== self) return this.routeTo(home, { ...located, home });
-    if (await awaitArrival({ homes: guide, clock: this.deps.clock }, located.account, ARRIVAL_WAIT_MS))
+    if (await waitForAccountArrival({ homes: guide, clock: this.deps.clock }, located.account, ACCOUNT_ARRIVAL_WAIT_MS))
       return { to: 'here' };
     throw entranceErrors('moving');
   }
 
   /** Whether the account's requests may be relayed through the coordinator. Those of a local-only account must not. */
-  mayRelay(target: Whom): boolean {
+  mayRelay(target: AccountIdOrLogin): boolean {
     const { rules, self, coordinator } = this.deps;
     const isForbidden = (peer: string) =>
       'account' in target && rules.refusal(target.account, peer, null) !== undefined;
@@ -163,13 +163,13 @@ export class ProxyRoutes {
   }
 
   /** Expires the account's cached home, so that the next request queries the directory again. */
-  refresh(target: Whom): void {
+  refresh(target: AccountIdOrLogin): void {
     const known = 'account' in target ? this.homes.get(target.account) : undefined;
     if (known !== undefined) known.until = 0;
   }
 
   /** Invalidates all cached routes for the account, after the chosen peer failed to accept a request. */
-  forget(target: Whom): void {
+  forget(target: AccountIdOrLogin): void {
     this.refresh(target);
     this.deps.guide.forget(target);
   }
@@ -200,17 +200,17 @@ export class ProxyRoutes {
    */
   private acceptsDirectRequests(home: string): boolean {
     const status = this.deps.statusOf(home);
-    return status?.routable === true && isUpgradedVersion(status.version) && this.deps.isConnected(home);
+    return status?.routable === true && isAtLeastVersion030(status.version) && this.deps.isConnected(home);
   }
 
-  private async heldAccount(target: Whom): Promise<string | undefined> {
+  private async heldAccount(target: AccountIdOrLogin): Promise<string | undefined> {
     return 'account' in target ? target.account : this.deps.accountNamed(target.login);
   }
 
   /**
    * Whether this node serves the account. Waits for a move in progress now, while the request's body is still unread.
    */
-  private async isServedHere(target: Whom): Promise<boolean> {
+  private async isServedHere(target: AccountIdOrLogin): Promise<boolean> {
     const account = await this.heldAccount(target);
     if (account === undefined) return false;
     const { at } = this.deps.guide.status(account);
@@ -225,26 +225,27 @@ export class ProxyRoutes {
   }
 
   /** Looks up an account's home, with caching. Login names are not cached, because they can pass to another account. */
-  private async homeOf(target: Whom, client: string): Promise<LocatedAccount | undefined> {
+  private async homeOf(target: AccountIdOrLogin, client: string): Promise<LocatedAccount | undefined> {
     const { clock } = this.deps;
     const known = 'account' in target ? this.homes.get(target.account) : undefined;
     // Only a failed attempt to proxy reveals an outdated entry, so a home that is merely reported is looked up again.
     if (known !== undefined && clock.monotonic() < known.until && this.proxiesFor(known.homed)) return known.homed;
     const key = JSON.stringify(target);
     const running = this.lookups.get(key);
-    if (running === undefined && !this.quota.take(clientOf(client), clock.monotonic())) throw entranceErrors('busy');
+    if (running === undefined && !this.quota.take(getClientNetworkKey(client), clock.monotonic()))
+      throw entranceErrors('busy');
     const lookup = running ?? this.lookUp(target).finally(() => this.lookups.delete(key));
     this.lookups.set(key, lookup);
     const late = () => entranceErrors('no-coordinator');
     try {
-      return await within(clock, LOOKUP_MS, undefined, (limit) => orAborted(lookup, limit, late));
+      return await within(clock, LOOKUP_MS, undefined, (limit) => raceWithAbortSignal(lookup, limit, late));
     } catch (error) {
       if (known === undefined) throw error;
       return known.homed;
     }
   }
 
-  private async lookUp(target: Whom): Promise<LocatedAccount | undefined> {
+  private async lookUp(target: AccountIdOrLogin): Promise<LocatedAccount | undefined> {
     const { directory, clock, rules, self, guide } = this.deps;
     const found = await ('account' in target ? directory.byId(target.account) : directory.find(target.login));
     if (found === undefined) return undefined;

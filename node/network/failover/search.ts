@@ -5,24 +5,24 @@
  * continues with the homes named by hints and responses, and with their likely log partners.
  */
 
-import type { Whereabouts, Whom } from '../../../protocol/calls/detour.js';
+import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { canReach, contactsAmong, type Holders } from '../replication/holders.js';
-import { likelyHolders } from '../replication/placement.js';
-import { type Heard, lastHome, newest, type Word } from './way.js';
+import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../replication/holders.js';
+import { rankLikelyHolders } from '../replication/placement.js';
+import { type AccountLocationReport, type AccountSearchResult, findNewestHome, maxByEpoch } from './choose-route.js';
 
-export interface SearchDeps {
+export interface AccountSearchDeps {
   /** PeerIds of this node and of the coordinator. */
   self: string;
   coordinator: string;
   /** Queries one member, or this node itself, for what it knows of an account's location. */
-  ask(peer: string, target: Whom, signal: AbortSignal): Promise<Whereabouts>;
+  ask(peer: string, target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationResponse>;
   /** Returns nodes that are or were a home of the account. Never rejects. */
   hints(account: string, signal: AbortSignal): Promise<string[]>;
-  holders: Pick<Holders, 'list'>;
+  holders: Pick<HolderList, 'list'>;
   clock: Clock;
   logger: Logger;
 }
@@ -31,11 +31,15 @@ const RESPONSE_TIMEOUT_MS = 2000;
 const PARTNERS_MAX = 6;
 const ROUNDS_MAX = 6;
 
-export async function search(deps: SearchDeps, target: Whom, signal: AbortSignal): Promise<Heard> {
+export async function searchMembersForAccount(
+  deps: AccountSearchDeps,
+  target: AccountIdOrLogin,
+  signal: AbortSignal,
+): Promise<AccountSearchResult> {
   const { clock, coordinator } = deps;
-  const nodes = deps.holders.list().filter((holder) => holder.kind === 'node' && canReach(holder));
+  const nodes = deps.holders.list().filter((holder) => holder.kind === 'node' && isHolderReachable(holder));
   const unasked = new Set([deps.self, ...nodes.map(({ peer }) => peer)]);
-  const reports: Word[] = [];
+  const reports: AccountLocationReport[] = [];
   let isCoordinatorHeard = false;
 
   const queryOne = async (peer: string) => {
@@ -55,10 +59,10 @@ export async function search(deps: SearchDeps, target: Whom, signal: AbortSignal
   const queryAll = (peers: string[]) => Promise.all(peers.filter((peer) => unasked.delete(peer)).map(queryOne));
   const withLikelyPartners = (home: string) => [
     home,
-    ...likelyHolders(home, nodes, PARTNERS_MAX).map(({ peer }) => peer),
+    ...rankLikelyHolders(home, nodes, PARTNERS_MAX).map(({ peer }) => peer),
   ];
 
-  await queryAll([deps.self, ...contactsAmong(nodes)]);
+  await queryAll([deps.self, ...listConnectedNodeIds(nodes)]);
   const account = 'account' in target ? target.account : resolveAccount(reports);
   if (account === undefined) return { words: [], isCoordinatorHeard };
   const accountReports = () => reports.filter(({ lease }) => lease.account === account);
@@ -67,7 +71,7 @@ export async function search(deps: SearchDeps, target: Whom, signal: AbortSignal
       (await within(clock, RESPONSE_TIMEOUT_MS, signal, (end) => deps.hints(account, end))).flatMap(withLikelyPartners),
     );
     for (let round = 0; round < ROUNDS_MAX; round++) {
-      const home = lastHome(accountReports())?.home;
+      const home = findNewestHome(accountReports())?.home;
       if (home === undefined || (await queryAll(withLikelyPartners(home))).length === 0) break;
     }
   }
@@ -78,7 +82,7 @@ export async function search(deps: SearchDeps, target: Whom, signal: AbortSignal
  * Resolves a login name to an account from the members' reports. Prefers a serving node, because a stale copy may show
  * a reassigned name.
  */
-function resolveAccount(reports: readonly Word[]): string | undefined {
+function resolveAccount(reports: readonly AccountLocationReport[]): string | undefined {
   const serving = reports.find(({ role }) => role === 'home' || role === 'stand-in');
-  return (serving?.lease ?? newest(reports.map(({ lease }) => lease)))?.account;
+  return (serving?.lease ?? maxByEpoch(reports.map(({ lease }) => lease)))?.account;
 }

@@ -3,44 +3,50 @@
  * node may finish hashing reference data after the account has moved, or its administrator may repair a tool. With the
  * old digest, no other node could run the work, and it would be stranded when that node drains.
  */
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
-import { acceptorOf, type Need, needKey, needsOfInvocation, needsOfJob } from '../../../protocol/account/needs.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
+import {
+  getAcceptingNodeTag,
+  getInvocationRequirements,
+  getJobRunRequirements,
+  getRunRequirementKey,
+  type RunRequirement,
+} from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { NEEDS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import { REQUIREMENTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
-import type { OpenNeeds } from './open-needs.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { PendingJobRequirements } from './open-needs.js';
 
-export interface DigestUpdatesDeps {
+export interface JobDigestUpdaterDeps {
   log: Pick<AccountLog, 'append'>;
-  capabilities: Pick<Capabilities, 'has' | 'newerDigest'>;
+  capabilities: Pick<ToolCapabilities, 'has' | 'newerDigest'>;
   /** The unfinished jobs and invocations of each account whose home is this node. */
-  open: ReadonlyMap<string, Pick<OpenNeeds, 'ids' | 'changeable'>>;
+  open: ReadonlyMap<string, Pick<PendingJobRequirements, 'ids' | 'changeable'>>;
   /** Queries the node with this tag for a newer digest of each need. Returns an empty list if it does not respond. */
-  ask(node: string, needs: Need[], signal: AbortSignal): Promise<(string | null)[]>;
+  ask(node: string, needs: RunRequirement[], signal: AbortSignal): Promise<(string | null)[]>;
   clock: Clock;
   logger: Logger;
 }
 
-/** Replacement digests, keyed by the `needKey` of the need that has the outdated digest. */
+/** Replacement digests, keyed by the `getRunRequirementKey` of the need that has the outdated digest. */
 type NewDigests = ReadonlyMap<string, string>;
 
 const ROUND_MS = 2000;
 const BATCH_ENTRIES = 200;
 
-export class DigestUpdates implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class JobDigestUpdater implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
 
-  constructor(private readonly deps: DigestUpdatesDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: JobDigestUpdaterDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -63,24 +69,24 @@ export class DigestUpdates implements Part {
     this.wakeup.wake();
   }
 
-  private async find(needs: readonly Need[], signal: AbortSignal): Promise<NewDigests> {
+  private async find(needs: readonly RunRequirement[], signal: AbortSignal): Promise<NewDigests> {
     const { capabilities, ask } = this.deps;
     const found = new Map<string, string>();
-    const lacked = new Map<string, Need[]>();
-    for (const [key, need] of new Map(needs.map((one) => [needKey(one), one]))) {
+    const lacked = new Map<string, RunRequirement[]>();
+    for (const [key, need] of new Map(needs.map((one) => [getRunRequirementKey(one), one]))) {
       const digest = capabilities.newerDigest(need);
-      const node = acceptorOf(need);
+      const node = getAcceptingNodeTag(need);
       if (digest !== undefined) found.set(key, digest);
       else if (node && !capabilities.has(need)) lacked.set(node, [...(lacked.get(node) ?? []), need]);
     }
     await Promise.all(
       [...lacked].map(async ([node, left]) => {
         while (left.length > 0) {
-          const batch = left.splice(0, NEEDS_PER_CALL_MAX);
+          const batch = left.splice(0, REQUIREMENTS_PER_CALL_MAX);
           const digests = await ask(node, batch, signal);
           for (const [index, need] of batch.entries()) {
             const digest = digests[index];
-            if (digest && digest !== need.digest) found.set(needKey(need), digest);
+            if (digest && digest !== need.digest) found.set(getRunRequirementKey(need), digest);
           }
         }
       }),
@@ -91,7 +97,7 @@ export class DigestUpdates implements Part {
   private async record(digests: NewDigests, signal: AbortSignal): Promise<void> {
     const { open, log, logger } = this.deps;
     for (const [account, work] of [...open]) {
-      if (!work.changeable().some((need) => digests.has(needKey(need)))) continue;
+      if (!work.changeable().some((need) => digests.has(getRunRequirementKey(need)))) continue;
       try {
         for (const left = [...work.ids()]; left.length > 0 && !signal.aborted; ) {
           const ids = left.splice(0, BATCH_ENTRIES);
@@ -107,21 +113,23 @@ export class DigestUpdates implements Part {
 }
 
 /** Returns the log entry that updates a job's or an invocation's digests, or nothing if none has changed. */
-function draftUpdate(view: AccountView, id: string, digests: NewDigests): Draft[] {
+function draftUpdate(view: AccountView, id: string, digests: NewDigests): DraftEntry[] {
   const job = view.get('job', id);
   const invocation = view.get('invocation', id);
-  const before = job ? needsOfJob(job) : needsOfInvocation(invocation ?? {});
-  if (job?.outcome || !before.some((need) => digests.has(needKey(need)))) return [];
-  const updated = (need: Need): Need => {
-    const digest = digests.get(needKey(need));
+  const before = job ? getJobRunRequirements(job) : getInvocationRequirements(invocation ?? {});
+  if (job?.outcome || !before.some((need) => digests.has(getRunRequirementKey(need)))) return [];
+  const updated = (need: RunRequirement): RunRequirement => {
+    const digest = digests.get(getRunRequirementKey(need));
     return digest === undefined ? need : { ...need, digest };
   };
   if (invocation?.needs) {
     const needs = invocation.needs.map(({ need, steps }) => ({ need: updated(need), steps }));
-    return [draftOf('invocation.pinned', { id, needs })];
+    return [createDraftEntry('invocation.pinned', { id, needs })];
   }
   const after = before.map(updated);
   const toolCode = after.find(({ kind }) => kind === 'tool')?.digest;
   const references = after.filter((need) => need.kind === 'reference').map(({ kind: _, ...line }) => line);
-  return [draftOf('job.pinned', { id, ...(toolCode && { toolCode }), ...(job?.references && { references }) })];
+  return [
+    createDraftEntry('job.pinned', { id, ...(toolCode && { toolCode }), ...(job?.references && { references }) }),
+  ];
 }

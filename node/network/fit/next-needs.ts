@@ -2,9 +2,9 @@
  * Finds the tools and reference data that an account's next runnable work needs, so that the account can move to a node
  * that has them.
  */
-import { type Need, needKey, needsOfJob } from '../../../protocol/account/needs.js';
-import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
-import { datasetsIn } from '../../data/collections/places.js';
+import { getJobRunRequirements, getRunRequirementKey, type RunRequirement } from '../../../protocol/account/needs.js';
+import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 
 /**
  * Maximum number of unfinished jobs and invocations to inspect, oldest first. Later work mostly depends on earlier
@@ -12,28 +12,28 @@ import { datasetsIn } from '../../data/collections/places.js';
  */
 const INSPECTED_MAX = 1000;
 
-export interface Here {
-  has(need: Need): boolean;
+export interface LocalRunCapabilities {
+  has(need: RunRequirement): boolean;
   runsElsewhere(job: string): boolean;
   /**
    * Returns the needs that are not in the log: those of an invocation's waiting step, and the reference data of a job
    * from before 0.3.0.
    */
-  unrecorded(view: AccountView, id: string): Need[];
+  unrecorded(view: AccountView, id: string): RunRequirement[];
 }
 
 /**
  * Returns the needs of one job or step whose inputs are ready, preferring one that can run on this node. Otherwise
  * `turn` rotates through the blocked work, so that work which no node can run does not hide work which some node can.
  */
-export function* nextNeeds(
+export function* findNextJobRequirements(
   view: AccountView,
   open: Iterable<string>,
-  local: Here,
+  local: LocalRunCapabilities,
   turn: number,
-): Generator<void, Need[]> {
-  const blocked = new Map<string, Need[]>();
-  const block = (needs: Need[]) => blocked.set(needs.map(needKey).join(), needs);
+): Generator<void, RunRequirement[]> {
+  const blocked = new Map<string, RunRequirement[]>();
+  const block = (needs: RunRequirement[]) => blocked.set(needs.map(getRunRequirementKey).join(), needs);
   let inspected = 0;
   for (const id of open) {
     if (++inspected > INSPECTED_MAX) break;
@@ -41,7 +41,7 @@ export function* nextNeeds(
     const unrecorded = local.unrecorded(view, id);
     if (job === undefined && unrecorded.length > 0) block(unrecorded);
     if (job === undefined || local.runsElsewhere(id) || !(yield* hasInputs(view, job))) continue;
-    const needs = [...needsOfJob(job), ...unrecorded];
+    const needs = [...getJobRunRequirements(job), ...unrecorded];
     if (needs.every(local.has)) return needs;
     block(needs);
   }
@@ -51,9 +51,9 @@ export function* nextNeeds(
 function* hasInputs(view: AccountView, job: JobRecord): Generator<void, boolean> {
   for (const { id } of Object.values(job.inputs).flat()) {
     const collection = view.get('collection', id);
-    for (const dataset of collection ? datasetsIn(view, collection) : [view.get('dataset', id)]) {
+    for (const dataset of collection ? iterateCollectionDatasets(view, collection) : [view.get('dataset', id)]) {
       yield;
-      if (dataset === undefined || contentOf(view, dataset)?.state !== 'ok') return false;
+      if (dataset === undefined || getDatasetContent(view, dataset)?.state !== 'ok') return false;
     }
   }
   return true;

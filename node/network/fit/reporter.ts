@@ -4,38 +4,38 @@
  * so that the coordinator has them if this node crashes.
  */
 
-import { Catalog, fingerprintOf } from '../../../protocol/account/catalog.js';
+import { CapabilityCatalog, fingerprintRequirement } from '../../../protocol/account/catalog.js';
 import {
-  ACCOUNT_NEEDS_MAX,
+  ACCOUNT_REQUIREMENTS_MAX,
   ACCOUNTS_PER_CALL_MAX,
+  type AccountRequirementsReport,
   CATALOG_ENTRIES_MAX,
-  type DemandReport,
 } from '../../../protocol/calls/catalog.js';
-import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
-import { type Here, nextNeeds } from './next-needs.js';
-import { OpenNeeds } from './open-needs.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import { findNextJobRequirements, type LocalRunCapabilities } from './next-needs.js';
+import { PendingJobRequirements } from './open-needs.js';
 
-export interface ReporterDeps {
+export interface CapabilityReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
-  capabilities: Pick<Capabilities, 'list' | 'onChange' | 'identifyTools'>;
-  unrecorded: Here['unrecorded'];
-  runsElsewhere: Here['runsElsewhere'];
+  capabilities: Pick<ToolCapabilities, 'list' | 'onChange' | 'identifyTools'>;
+  unrecorded: LocalRunCapabilities['unrecorded'];
+  runsElsewhere: LocalRunCapabilities['runsElsewhere'];
   /** Called after an account's unfinished jobs and invocations have been re-read. */
   onRead(): void;
   onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
     isAvailable(): boolean;
-    advertise(catalog: Catalog, signal: AbortSignal): Promise<void>;
-    report(reports: DemandReport[], signal: AbortSignal): Promise<void>;
+    advertise(catalog: CapabilityCatalog, signal: AbortSignal): Promise<void>;
+    report(reports: AccountRequirementsReport[], signal: AbortSignal): Promise<void>;
   };
   registration: { onChange(listener: () => void): () => void };
   /** Called after the needs of these accounts have been reported to the coordinator. */
@@ -51,23 +51,23 @@ const RETRY_MS = 2000;
 /** Maximum number of capabilities to advertise. Each tool uses two catalogue entries, and the node itself uses one. */
 const ADVERTISED_MAX = CATALOG_ENTRIES_MAX / 2 - 1;
 
-export class Reporter implements Part {
-  readonly needs = new Map<string, OpenNeeds>();
+export class CapabilityReporter implements LifecycleService {
+  readonly needs = new Map<string, PendingJobRequirements>();
   /** The ids of the jobs and invocations to re-read for each account, or `all` for all unfinished ones. */
   private readonly unread = new Map<string, Set<string> | 'all'>();
   private readonly unreported = new Set<string>();
-  private readonly mutex = new Limit(1);
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly mutex = new Semaphore(1);
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
-  private current = Catalog.of([]);
+  private current = CapabilityCatalog.of([]);
   private isStale = true;
-  private advertised: Catalog | undefined;
+  private advertised: CapabilityCatalog | undefined;
   private hasSurveyed = false;
 
-  constructor(private readonly deps: ReporterDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: CapabilityReporterDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -98,7 +98,7 @@ export class Reporter implements Part {
     await this.background.stop();
   }
 
-  get catalog(): Catalog {
+  get catalog(): CapabilityCatalog {
     return this.current;
   }
 
@@ -158,7 +158,7 @@ export class Reporter implements Part {
     });
   }
 
-  private onApplied({ account, entries }: Applied): void {
+  private onApplied({ account, entries }: EntriesAppliedEvent): void {
     if (!this.isHome(account)) return;
     for (const { type, payload } of entries) {
       if ((WORK_ENTRY.test(type) || payload.lender !== undefined) && typeof payload.id === 'string')
@@ -187,7 +187,7 @@ export class Reporter implements Part {
         'too many tools and reference data entries; advertising only some of them',
       );
     }
-    this.current = Catalog.of(all.slice(0, ADVERTISED_MAX));
+    this.current = CapabilityCatalog.of(all.slice(0, ADVERTISED_MAX));
   }
 
   private async advertise(signal: AbortSignal): Promise<void> {
@@ -221,9 +221,9 @@ export class Reporter implements Part {
     const unread = this.unread.get(account);
     this.unread.delete(account);
     if (view === undefined) return;
-    const needs = this.needs.get(account) ?? new OpenNeeds();
+    const needs = this.needs.get(account) ?? new PendingJobRequirements();
     this.needs.set(account, needs);
-    const slices = new Slices('reading the needs of unfinished work');
+    const slices = new EventLoopYielder('reading the needs of unfinished work');
     const ids = new Set(unread === 'all' ? [...needs.ids(), ...(view.changes?.openJobIds() ?? [])] : unread);
     if (unread === 'all') await slices.each(view.list('invocation'), ({ id, ended }) => ended ?? ids.add(id));
     await slices.each(ids, (id) => needs.update(view, id, this.deps.unrecorded(view, id)));
@@ -248,20 +248,26 @@ export class Reporter implements Part {
     }
   }
 
-  private async buildReport(account: string): Promise<DemandReport> {
+  private async buildReport(account: string): Promise<AccountRequirementsReport> {
     const { log, unrecorded, runsElsewhere } = this.deps;
-    const needs = this.needs.get(account) ?? new OpenNeeds();
+    const needs = this.needs.get(account) ?? new PendingJobRequirements();
     const report = needs.report(account);
     // A list at the size limit may omit a need that this node lacks.
-    if (report.open.length < ACCOUNT_NEEDS_MAX && report.open.every((need) => this.catalog.has(need))) {
+    if (report.open.length < ACCOUNT_REQUIREMENTS_MAX && report.open.every((need) => this.catalog.has(need))) {
       needs.isBlocked = false;
       return { ...report, next: [] };
     }
-    const local: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), unrecorded, runsElsewhere };
+    const local: LocalRunCapabilities = {
+      has: (need) => this.catalog.has(fingerprintRequirement(need)),
+      unrecorded,
+      runsElsewhere,
+    };
     const view = await log.view(account, { inPassing: true });
-    const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), local, needs.turn));
+    const next = await new EventLoopYielder('finding the next job').run(
+      findNextJobRequirements(view, needs.ids(), local, needs.turn),
+    );
     needs.isBlocked = !next.every(local.has);
-    return { ...report, next: next.slice(0, ACCOUNT_NEEDS_MAX).map(fingerprintOf) };
+    return { ...report, next: next.slice(0, ACCOUNT_REQUIREMENTS_MAX).map(fingerprintRequirement) };
   }
 
   private isHome(account: string): boolean {

@@ -2,22 +2,22 @@
  * Hands over accounts for which this node lacks a tool or reference data, without waiting until their users are
  * idle. The coordinator decides whether and where they go (coordinator/homes/moves.ts).
  */
-import type { Need } from '../../../protocol/account/needs.js';
+import type { RunRequirement } from '../../../protocol/account/needs.js';
 import { ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { Homecoming } from '../homes/failback.js';
-import { homeErrors } from '../homes/home-errors.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { AccountFailback } from '../homes/failback.js';
+import { accountHomeErrors } from '../homes/home-errors.js';
 
-export interface UrgentMovesDeps {
-  homecoming: Pick<Homecoming, 'isHosted' | 'move' | 'moveForWork'>;
+export interface MissingToolAccountMoverDeps {
+  homecoming: Pick<AccountFailback, 'isHosted' | 'move' | 'moveForWork'>;
   coordinator: {
     isAvailable(): boolean;
     moves(accounts: string[], signal: AbortSignal): Promise<{ now: string[]; later: string[] }>;
-    requested(account: string, needs: readonly Need[], signal: AbortSignal): Promise<boolean>;
+    requested(account: string, needs: readonly RunRequirement[], signal: AbortSignal): Promise<boolean>;
   };
   /** Whether the account has jobs that are ready to run, and this node can run none of them. */
   isBlocked(account: string): boolean;
@@ -43,17 +43,17 @@ const DEFERRALS_MAX = 3;
 /** Number of rounds before an account is moved off its preferred node, during which a lender may accept its jobs. */
 const OWN_NODE_ROUNDS = 5;
 
-export class UrgentMoves implements Part {
+export class MissingToolAccountMover implements LifecycleService {
   /**
    * The accounts to check with the coordinator, in order, each with the number of rounds that its move was deferred.
    */
   private readonly queue = new Map<string, number>();
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
 
-  constructor(private readonly deps: UrgentMovesDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: MissingToolAccountMoverDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -81,16 +81,16 @@ export class UrgentMoves implements Part {
 
   /**
    * Moves an account to its preferred node if that has a requested tool which this node lacks
-   * (`NetworkTools.seekTools`).
+   * (`NetworkToolsClient.seekTools`).
    */
-  async seek(account: string, needs: readonly Need[]): Promise<void> {
+  async seek(account: string, needs: readonly RunRequirement[]): Promise<void> {
     const { homecoming, coordinator, mayMove } = this.deps;
     const { signal } = this.background;
     if (!homecoming.isHosted(account) || !coordinator.isAvailable()) return;
     const moves = await coordinator.requested(account, needs, signal).catch((error: unknown) => this.logFailure(error));
     this.consider([account]);
     if (moves && mayMove(account)) await homecoming.move(account, signal);
-    if (!homecoming.isHosted(account)) throw homeErrors('moved');
+    if (!homecoming.isHosted(account)) throw accountHomeErrors('moved');
   }
 
   private async round(signal: AbortSignal): Promise<void> {

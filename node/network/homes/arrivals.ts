@@ -3,22 +3,22 @@
  * listeners. A failed takeover is retried until it succeeds or another node becomes the home. One interrupted by a
  * crash resumes at the next start.
  */
-import type { NamedBlob } from '../../../protocol/account/kind.js';
-import { type AccountView, blobsNeededBy } from '../../../protocol/account/records.js';
+import type { ReferencedBlob } from '../../../protocol/account/kind.js';
+import { type AccountView, listNeededBlobs } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { type Waited, waited } from '../../../protocol/runtime/waiting/waited.js';
+import { type Deferred, waited } from '../../../protocol/runtime/waiting/deferred.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { Gathering } from './gathering.js';
-import { homeErrors } from './home-errors.js';
-import type { Merges } from './merges.js';
+import { accountHomeErrors } from './home-errors.js';
+import type { AccountLogCollector } from './log-collector.js';
+import type { RemoteEntryMerger } from './merges.js';
 
 /** A service that reacts when an account's home moves to or from this node. */
-export interface HomeFollower {
+export interface HomeChangeListener {
   /**
    * Called after an account is taken over or merged. `from` is the former home, if known; it is undefined after a
    * merge.
@@ -28,7 +28,7 @@ export interface HomeFollower {
    * Makes this node responsible for replicating the blobs. After a takeover, it is called once the account is served,
    * and again after a crash.
    */
-  answerFor?(account: string, blobs: Iterable<NamedBlob>): Promise<void>;
+  answerFor?(account: string, blobs: Iterable<ReferencedBlob>): Promise<void>;
   released(account: string): Promise<void>;
 }
 
@@ -41,41 +41,41 @@ const RETRY_MS = 2000;
 const QUICK_ATTEMPTS = 150;
 const SLOW_RETRY_MS = 30_000;
 
-export interface ArrivalsDeps {
+export interface AccountTakeoversDeps {
   /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
-  gathering: Pick<Gathering, 'bring'>;
-  merges: Pick<Merges, 'go' | 'forget' | 'settle'>;
-  followers: readonly HomeFollower[];
+  gathering: Pick<AccountLogCollector, 'bring'>;
+  merges: Pick<RemoteEntryMerger, 'go' | 'forget' | 'settle'>;
+  followers: readonly HomeChangeListener[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
-  background: Background;
+  background: BackgroundTasks;
   clock: Clock;
   logger: Logger;
 }
 
-export interface Lease {
+export interface HomeLeaseGrant {
   epoch: number;
   token: string;
 }
 
-interface Arrival extends Waited {
-  lease: Lease;
+interface Arrival extends Deferred {
+  lease: HomeLeaseGrant;
   /** The result of the first takeover attempt. */
   tried: Promise<void>;
 }
 
-export class Arrivals {
-  private readonly takeOvers = new Limit(CONCURRENT_TAKEOVERS_MAX);
+export class AccountTakeovers {
+  private readonly takeOvers = new Semaphore(CONCURRENT_TAKEOVERS_MAX);
   private readonly arriving = new Map<string, Arrival>();
   /**
    * The accounts that are already served while their blobs are still being added to the ledger, each with its epoch.
    */
   private readonly settling = new Map<string, number>();
 
-  constructor(private readonly deps: ArrivalsDeps) {}
+  constructor(private readonly deps: AccountTakeoversDeps) {}
 
   /** Resumes the takeovers that a previous run left unfinished. */
   resume(): void {
@@ -93,12 +93,12 @@ export class Arrivals {
   }
 
   /** Takes over an account under `lease`, and returns the result of the first attempt. See `Homes.adopt`. */
-  adopt(account: string, from: string | undefined, lease: Lease): Promise<void> {
+  adopt(account: string, from: string | undefined, lease: HomeLeaseGrant): Promise<void> {
     const { leases } = this.deps;
     const before = this.arriving.get(account);
     if (before?.lease.epoch === lease.epoch) return before.tried;
     if (leases.knownEpoch(account) > lease.epoch || (before !== undefined && before.lease.epoch > lease.epoch)) {
-      return Promise.reject(homeErrors('superseded', { account, epoch: lease.epoch }));
+      return Promise.reject(accountHomeErrors('superseded', { account, epoch: lease.epoch }));
     }
     const isHere = leases.current(account)?.epoch === lease.epoch;
     if (isHere && (!leases.isArriving(account) || this.settling.get(account) === lease.epoch)) return Promise.resolve();
@@ -106,8 +106,8 @@ export class Arrivals {
   }
 
   /** Retries the takeover until it succeeds or is superseded. Returns the result of the first attempt. */
-  private arrive(account: string, from: string | undefined, lease: Lease): Promise<void> {
-    const first = createDeferred();
+  private arrive(account: string, from: string | undefined, lease: HomeLeaseGrant): Promise<void> {
+    const first = createCompletion();
     const arrival: Arrival = { ...waited(), lease, tried: first.ended };
     this.arriving.set(account, arrival);
     const isOver = () => this.arriving.get(account) !== arrival || this.deps.leases.knownEpoch(account) > lease.epoch;
@@ -126,7 +126,7 @@ export class Arrivals {
           }
         }
       } finally {
-        first.fail(homeErrors('superseded', { account, epoch: lease.epoch }));
+        first.fail(accountHomeErrors('superseded', { account, epoch: lease.epoch }));
         if (this.arriving.get(account) === arrival) this.arriving.delete(account);
         arrival.end();
         this.deps.merges.go(account);
@@ -135,13 +135,18 @@ export class Arrivals {
     this.deps.background.run('take an account over', work);
     if (this.deps.background.signal.aborted) {
       this.arriving.delete(account);
-      first.fail(homeErrors('arriving'));
+      first.fail(accountHomeErrors('arriving'));
       arrival.end();
     }
     return first.ended;
   }
 
-  private async takeOver(account: string, from: string | undefined, lease: Lease, signal: AbortSignal): Promise<void> {
+  private async takeOver(
+    account: string,
+    from: string | undefined,
+    lease: HomeLeaseGrant,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { log, leases, followers, logger } = this.deps;
     // If the lease was stored before a crash interrupted the takeover, the log was already complete.
     const wasComplete = leases.knownEpoch(account) === lease.epoch;
@@ -150,11 +155,12 @@ export class Arrivals {
     const isEmpty = Object.keys(await log.vector(account)).length === 0;
     // This node registered the account but never wrote it, because the response was lost. The first sign-in creates it.
     const isNew = isEmpty && from === undefined && collected.repositoryAnswered && this.deps.isOwnClaim(lease.token);
-    if (!isNew && (isEmpty || (collected.knowing === 0 && !wasComplete))) throw homeErrors('no-holder', { account });
+    if (!isNew && (isEmpty || (collected.knowing === 0 && !wasComplete)))
+      throw accountHomeErrors('no-holder', { account });
     // Do not serve a partial account: first fetch all entries that reachable holders have announced.
-    if (!collected.isWhole) throw homeErrors('incomplete', { account });
+    if (!collected.isWhole) throw accountHomeErrors('incomplete', { account });
     if (!(await leases.grant(account, lease.epoch, lease.token, true))) {
-      throw homeErrors('superseded', { account, epoch: lease.epoch });
+      throw accountHomeErrors('superseded', { account, epoch: lease.epoch });
     }
     // Mark everything as changed, because open pages request only the changes since their last poll of the former home.
     await log.adopted(account);
@@ -174,7 +180,7 @@ export class Arrivals {
     const { log, leases, followers, logger, clock } = this.deps;
     const isMine = () => this.settling.get(account) === epoch && leases.current(account)?.epoch === epoch;
     // Yield first, so that requests waiting for the account are answered before all its datasets are sorted.
-    await nextTurn();
+    await yieldToEventLoop();
     while (!signal.aborted && isMine()) {
       try {
         const view = await log.view(account);
@@ -195,14 +201,14 @@ export class Arrivals {
 }
 
 /** Yields the blobs that the account needs, stopping early if the account moves away or the node stops. */
-function* blobsWhile(isMine: () => boolean, view: AccountView, signal: AbortSignal): Iterable<NamedBlob> {
-  for (const blob of blobsNeededBy(view)) {
+function* blobsWhile(isMine: () => boolean, view: AccountView, signal: AbortSignal): Iterable<ReferencedBlob> {
+  for (const blob of listNeededBlobs(view)) {
     if (signal.aborted || !isMine()) return;
     yield blob;
   }
 }
 
-function createDeferred(): { ended: Promise<void>; succeed: () => void; fail: (error: unknown) => void } {
+function createCompletion(): { ended: Promise<void>; succeed: () => void; fail: (error: unknown) => void } {
   let succeed: () => void = () => {};
   let fail: (error: unknown) => void = () => {};
   const ended = new Promise<void>((resolve, reject) => {

@@ -3,24 +3,24 @@
  * and executes the coordinator's commands.
  */
 
-import type { Command } from '../../../protocol/calls/register.js';
+import type { CoordinatorAccountCommand } from '../../../protocol/calls/register.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Lineage } from '../../../protocol/runtime/store/lineage.js';
+import type { DataFolderLineage } from '../../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../../protocol/trust/lease.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import { type ClaimsDeps, claimOwn } from './claims.js';
-import type { Homecoming } from './failback.js';
-import type { AccountUploads } from './hand-over.js';
-import type { Homes } from './homes.js';
-import type { Origins } from './origins.js';
-import { type ReminderDeps, remindAfterArrival, remindDirectory } from './reminder.js';
+import { claimPreJoinAccounts, type PreJoinAccountClaimDeps } from './claims.js';
+import { type DirectoryResyncDeps, resyncDirectoryAfterTakeover, resyncRestoredDirectory } from './directory-resync.js';
+import type { AccountFailback } from './failback.js';
+import type { UploadHandoverControl } from './hand-over.js';
+import type { AccountHomeManager } from './homes.js';
+import type { AccountOriginCache } from './origins.js';
 
 /** Key of the lineage note that stores the last coordinator term in which this node reported all its accounts. */
 const TERM = 'term';
@@ -30,32 +30,32 @@ const TERM = 'term';
  */
 const PACK_UPLOADS_MS = 10_000;
 
-export interface AssignmentsDeps {
+export interface HomeAssignmentSyncDeps {
   core: {
     key: Pick<NodeKey, 'peerId'>;
     store: Store;
     log: AccountLog;
-    lineage: Lineage;
+    lineage: DataFolderLineage;
     leases: HeldLeases;
-    origins: Pick<Origins, 'note'>;
-    localDirectory: ClaimsDeps['own'];
+    origins: Pick<AccountOriginCache, 'note'>;
+    localDirectory: PreJoinAccountClaimDeps['own'];
     runtime: { clock: Clock; logger: Logger };
   };
   /** The coordinator's PeerId. Only leases that it signed are valid. */
   coordinator: string;
-  homes: Pick<Homes, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
-  homecoming: Pick<Homecoming, 'note'>;
-  uploads: Pick<AccountUploads, 'leave'>;
-  directory: ReminderDeps['directory'] &
-    ClaimsDeps['network'] & {
+  homes: Pick<AccountHomeManager, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
+  homecoming: Pick<AccountFailback, 'note'>;
+  uploads: Pick<UploadHandoverControl, 'leave'>;
+  directory: DirectoryResyncDeps['directory'] &
+    PreJoinAccountClaimDeps['network'] & {
       /** Lists the leases that the directory has assigned to this node. */
       leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }>;
       byId(account: string): Promise<DirectoryAccount | undefined>;
     };
 }
 
-export class Assignments {
-  constructor(private readonly deps: AssignmentsDeps) {}
+export class HomeAssignmentSync {
+  constructor(private readonly deps: HomeAssignmentSyncDeps) {}
 
   /**
    * Applies the assignments that changed while this node was disconnected, and registers accounts that the directory
@@ -75,11 +75,14 @@ export class Assignments {
     if (term !== undefined) await this.resyncDirectory(held, term);
     await homes.reconcile(held, async (account) => directory.byId(account));
     const { store, leases, log, runtime } = core;
-    await claimOwn({ store, own: core.localDirectory, network: directory, leases, log, logger: runtime.logger }, held);
+    await claimPreJoinAccounts(
+      { store, own: core.localDirectory, network: directory, leases, log, logger: runtime.logger },
+      held,
+    );
   }
 
   /** Executes a coordinator command to adopt or release an account. */
-  async carryOut(command: Command): Promise<void> {
+  async carryOut(command: CoordinatorAccountCommand): Promise<void> {
     const { homes } = this.deps;
     const { account } = command;
     this.deps.homecoming.note(account, command.what === 'seal' ? undefined : command.preferred);
@@ -97,7 +100,7 @@ export class Assignments {
     const { clock, logger } = this.deps.core.runtime;
     try {
       await within(clock, PACK_UPLOADS_MS, undefined, (limit) =>
-        orAborted(this.deps.uploads.leave(account, limit), limit),
+        raceWithAbortSignal(this.deps.uploads.leave(account, limit), limit),
       );
     } catch (error) {
       logger.warn(
@@ -112,12 +115,12 @@ export class Assignments {
     const { key, leases, lineage, log, runtime } = this.deps.core;
     const known = Number(lineage.noted(TERM) ?? 1);
     const deps = { self: key.peerId, leases, log, directory, logger: runtime.logger };
-    await remindDirectory(deps, held, term > known);
+    await resyncRestoredDirectory(deps, held, term > known);
     // If this node was restored too, the newest passwords and keys are in logs that it must first fetch from other
     // holders.
     for (const [account, lease] of term > known ? held : []) {
       if (leases.knownEpoch(account) >= lease.epoch) continue;
-      void remindAfterArrival(deps, account, lease.token, homes.adopt(account, undefined, lease));
+      void resyncDirectoryAfterTakeover(deps, account, lease.token, homes.adopt(account, undefined, lease));
     }
     for (const [account, { epoch }] of held) homes.confirm(account, epoch);
     await lineage.note(TERM, String(term));

@@ -4,7 +4,7 @@
  * work resumes at the next registration.
  */
 
-import { keyHashesOf } from '../../../protocol/account/records.js';
+import { getCredentialHashes } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -15,7 +15,7 @@ import type { HeldLeases } from '../../accounts/held-leases.js';
 /** Store namespace that marks each account whose names and keys the directory has received. */
 const NS = 'network.claimed';
 
-export interface ClaimsDeps {
+export interface PreJoinAccountClaimDeps {
   store: Pick<Store, 'get' | 'commit'>;
   own: { accounts(): AsyncIterable<string>; byId(account: string): Promise<DirectoryAccount | undefined> };
   network: Pick<Directory, 'claim' | 'putKey'>;
@@ -28,7 +28,10 @@ export interface ClaimsDeps {
  * Registers this node's pre-join accounts in the directory. `held` has those already assigned to this node. Stops early
  * if the directory is unreachable.
  */
-export async function claimOwn(deps: ClaimsDeps, held: { has(account: string): boolean }): Promise<void> {
+export async function claimPreJoinAccounts(
+  deps: PreJoinAccountClaimDeps,
+  held: { has(account: string): boolean },
+): Promise<void> {
   for await (const account of deps.own.accounts()) {
     if (deps.leases.movedTo(account) !== undefined || (await deps.store.get(NS, account)) !== undefined) continue;
     try {
@@ -39,7 +42,7 @@ export async function claimOwn(deps: ClaimsDeps, held: { has(account: string): b
         await deps.network.claim({ account, email, username, passwordHash });
       }
       const view = await deps.log.view(account, { inPassing: true });
-      for (const { hash, revoked } of keyHashesOf(view)) {
+      for (const { hash, revoked } of getCredentialHashes(view)) {
         await deps.network.putKey({ account, hash, revoked });
       }
       await deps.store.commit([{ ns: NS, key: account, value: '' }]);

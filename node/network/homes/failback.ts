@@ -3,16 +3,21 @@
  * that node as stable and the user is idle, so that the move goes unnoticed.
  */
 
-import { GOING_HOME_MAX } from '../../../protocol/calls/handover.js';
+import { FAILBACK_ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
-import { type HandOverDeps, handOver, type NewHome, stay } from './hand-over.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import {
+  type AccountHandoverDeps,
+  type AssignedHomeNode,
+  handOverAccount,
+  reopenAfterFailedHandover,
+} from './hand-over.js';
 
-export interface HomecomingDeps extends HandOverDeps {
+export interface AccountFailbackDeps extends AccountHandoverDeps {
   log: Pick<AccountLog, 'onApplied'>;
   coordinator: {
     /**
@@ -24,7 +29,7 @@ export interface HomecomingDeps extends HandOverDeps {
      * Asks the coordinator to move the account, normally to its preferred node.
      * @throws `handover/stays`
      */
-    goHome(account: string, signal: AbortSignal): Promise<NewHome>;
+    goHome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
     reachable(): boolean;
   };
   /** Whether this node is draining or going offline, which suspends failback. */
@@ -46,19 +51,19 @@ interface HostedActivity {
   workedAt: number;
 }
 
-export class Homecoming implements Part {
+export class AccountFailback implements LifecycleService {
   /** The accounts that prefer another node, with the most recently checked last. */
   private readonly hosted = new Map<string, HostedActivity>();
-  private readonly accountMutex = new Turns();
-  private readonly background: Background;
+  private readonly accountMutex = new KeyedMutex();
+  private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
 
   constructor(
-    private readonly deps: HomecomingDeps,
+    private readonly deps: AccountFailbackDeps,
     /** `quietMs` is the time without requests after which a user counts as idle. */
     private readonly options: { quietMs: number },
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -131,7 +136,7 @@ export class Homecoming implements Part {
   private idle(): string[] {
     const idle: string[] = [];
     for (const [account, activity] of this.hosted) {
-      if (idle.length >= GOING_HOME_MAX) break;
+      if (idle.length >= FAILBACK_ACCOUNTS_PER_CALL_MAX) break;
       // An account without a lease may still be arriving.
       if (this.deps.leases.current(account) !== undefined && this.isIdle(account, activity)) idle.push(account);
     }
@@ -161,14 +166,14 @@ export class Homecoming implements Part {
     const { coordinator, logger } = this.deps;
     try {
       const goHome = (id: string, limit: AbortSignal) => coordinator.goHome(id, limit);
-      const { home, name, epoch, reasons } = await handOver(this.deps, account, goHome, signal);
+      const { home, name, epoch, reasons } = await handOverAccount(this.deps, account, goHome, signal);
       this.hosted.delete(account);
       logger.info(
         { account, home, name, epoch, reasons },
         'handed an account over to its preferred or a better equipped node',
       );
     } catch (error) {
-      stay(this.deps, account);
+      reopenAfterFailedHandover(this.deps, account);
       if (signal.aborted) return;
       const level = isDomainError(error, 'handover/stays') ? 'debug' : 'warn';
       logger[level]({ account, reason: describeError(error) }, 'account failback is not possible yet');

@@ -2,10 +2,10 @@
  * Hands one account over to another node: saves its unused uploads to its log, seals the log, and obtains the new home.
  */
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
-import { homeErrors } from './home-errors.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { accountHomeErrors } from './home-errors.js';
 
-export interface NewHome {
+export interface AssignedHomeNode {
   home: string;
   /** The name of the new home's institution. */
   name: string;
@@ -14,7 +14,7 @@ export interface NewHome {
   reasons: string[];
 }
 
-export interface LeavingHomes {
+export interface AccountHandoverControl {
   /** Stops writes to the account on this node. Resolves when the responding log partners have its last entries. */
   seal(account: string, signal: AbortSignal): Promise<void>;
   /** Makes the account writable again after a handover that did not happen. */
@@ -22,17 +22,17 @@ export interface LeavingHomes {
   leave(account: string, epoch: number, home: string): Promise<void>;
 }
 
-export interface AccountUploads {
+export interface UploadHandoverControl {
   /** Saves the account's unused uploads to its log, and rejects further uploads for it. */
   leave(account: string, signal: AbortSignal): Promise<void>;
   /** Accepts uploads for the account again, after a handover that did not happen. */
   stay(account: string): void;
 }
 
-export interface HandOverDeps {
+export interface AccountHandoverDeps {
   leases: LeaseSource;
-  homes: LeavingHomes;
-  uploads: AccountUploads;
+  homes: AccountHandoverControl;
+  uploads: UploadHandoverControl;
 }
 
 /**
@@ -40,22 +40,23 @@ export interface HandOverDeps {
  * whether to reopen the account.
  * @throws `homes/stays`, and the errors of `name`
  */
-export async function handOver(
-  { leases, homes, uploads }: HandOverDeps,
+export async function handOverAccount(
+  { leases, homes, uploads }: AccountHandoverDeps,
   account: string,
-  name: (account: string, signal: AbortSignal) => Promise<NewHome>,
+  name: (account: string, signal: AbortSignal) => Promise<AssignedHomeNode>,
   signal: AbortSignal,
-): Promise<NewHome> {
+): Promise<AssignedHomeNode> {
   // Save uploads before sealing, because that writes to the log. An account without a lease has no uploads on this
   // node.
   if (leases.current(account) !== undefined) await uploads.leave(account, signal);
   await homes.seal(account, signal);
   const next = await name(account, signal);
-  await orAborted(homes.leave(account, next.epoch, next.home), signal).catch((error: unknown) => {
+  await raceWithAbortSignal(homes.leave(account, next.epoch, next.home), signal).catch((error: unknown) => {
     // Once the lease is gone the handover has succeeded. Any remaining entries are sent to the new home later.
     if (!signal.aborted || leases.current(account) !== undefined) throw error;
   });
-  if (leases.current(account) !== undefined) throw homeErrors('stays', { account, home: next.name || next.home });
+  if (leases.current(account) !== undefined)
+    throw accountHomeErrors('stays', { account, home: next.name || next.home });
   return next;
 }
 
@@ -63,7 +64,10 @@ export async function handOver(
  * Reopens an account after a failed handover. If the coordinator did move it and only the response was lost, the new
  * home later merges what is written meanwhile.
  */
-export function stay({ homes, uploads }: Pick<HandOverDeps, 'homes' | 'uploads'>, account: string): void {
+export function reopenAfterFailedHandover(
+  { homes, uploads }: Pick<AccountHandoverDeps, 'homes' | 'uploads'>,
+  account: string,
+): void {
   homes.unseal(account);
   uploads.stay(account);
 }

@@ -3,12 +3,12 @@
  * no user sees stale data. With many accounts that takes a while, so each is served as soon as it is confirmed. If the
  * coordinator is down, the local leases apply until a member shows a newer one (failover/own-leases.ts).
  */
-import { type Waited, waited } from '../../../protocol/runtime/waiting/waited.js';
+import { type Deferred, waited } from '../../../protocol/runtime/waiting/deferred.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 
-export class HomeCheck {
+export class LeaseConfirmationGate {
   /** The check in progress: the accounts confirmed so far, and the requests that wait for the others. */
-  private running: { confirmed: Set<string>; waiting: Map<string, Waited> } | undefined;
+  private running: { confirmed: Set<string>; waiting: Map<string, Deferred> } | undefined;
   private readonly first = waited();
 
   constructor(private readonly leases: Pick<HeldLeases, 'current'>) {}

@@ -1,7 +1,7 @@
 /** The errors for an account that this node is not currently serving or could not take over. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const homeErrors = defineErrors('homes', {
+export const accountHomeErrors = defineErrors('homes', {
   moved: {
     kind: 'moved',
     say: 'Your account has moved to another node.',

@@ -5,11 +5,11 @@
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { homeErrors } from './home-errors.js';
-import { ARRIVAL_WAIT_MS, type HomeStatus } from './homes.js';
+import { accountHomeErrors } from './home-errors.js';
+import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeStatus } from './homes.js';
 
-export interface HomeGate {
-  status(account: string): HomeStatus;
+export interface AccountHomeGate {
+  status(account: string): AccountHomeStatus;
   /**
    * Resolves when this node serves the account.
    * @throws `homes/moved`; `homes/arriving` or `homes/leaving` after 10 s
@@ -17,24 +17,24 @@ export interface HomeGate {
   whenHere(account: string): Promise<void>;
 }
 
-export class CurrentHomes implements HomeGate {
-  private homes: HomeGate | undefined;
+export class SwitchableAccountHomeGate implements AccountHomeGate {
+  private homes: AccountHomeGate | undefined;
 
   constructor(private readonly deps: { leases: LeaseSource }) {}
 
   /** Delegates to the member's implementation after a join. Undefined restores the standalone behaviour. */
-  use(homes: HomeGate | undefined): void {
+  use(homes: AccountHomeGate | undefined): void {
     this.homes = homes;
   }
 
-  status(account: string): HomeStatus {
+  status(account: string): AccountHomeStatus {
     if (this.homes) return this.homes.status(account);
     return this.deps.leases.current(account) ? { at: 'here' } : { at: 'elsewhere', home: undefined };
   }
 
   async whenHere(account: string): Promise<void> {
     if (this.homes) return this.homes.whenHere(account);
-    if (this.deps.leases.current(account) === undefined) throw homeErrors('moved');
+    if (this.deps.leases.current(account) === undefined) throw accountHomeErrors('moved');
   }
 }
 
@@ -44,10 +44,10 @@ const POLL_MS = 200;
  * Waits until this node serves an account, even one that it believes to be elsewhere, because a redirected browser can
  * arrive before the coordinator's command. Returns false on timeout.
  */
-export async function awaitArrival(
-  deps: { homes: HomeGate; clock: Clock },
+export async function waitForAccountArrival(
+  deps: { homes: AccountHomeGate; clock: Clock },
   account: string,
-  limitMs = ARRIVAL_WAIT_MS,
+  limitMs = ACCOUNT_ARRIVAL_WAIT_MS,
 ): Promise<boolean> {
   const end = deps.clock.monotonic() + limitMs;
   for (;;) {

@@ -6,26 +6,26 @@
  * it has, the node seals it and sends the new home the entries that only it has, to be merged. That transfer is retried
  * until it succeeds, across restarts of either node.
  */
-import type { AccountLog, Applied } from '../../../protocol/log/account-log.js';
+import type { AccountLog, EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { orAborted, startDeadline, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import { type Waited, waited } from '../../../protocol/runtime/waiting/waited.js';
+import { raceWithAbortSignal, startDeadline, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { type Deferred, waited } from '../../../protocol/runtime/waiting/deferred.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { Holders } from '../replication/holders.js';
-import { Arrivals, type HomeFollower, type Lease } from './arrivals.js';
-import { Gathering, type LogCourier } from './gathering.js';
-import { HomeCheck } from './home-check.js';
-import { homeErrors } from './home-errors.js';
-import { Merges } from './merges.js';
-import { Tails } from './tails.js';
-import type { Unmerged } from './unmerged.js';
+import type { HolderList } from '../replication/holders.js';
+import { AccountTakeovers, type HomeChangeListener, type HomeLeaseGrant } from './arrivals.js';
+import { LeaseConfirmationGate } from './home-check.js';
+import { accountHomeErrors } from './home-errors.js';
+import { AccountLogCollector, type AccountLogTransport } from './log-collector.js';
+import { RemoteEntryMerger } from './merges.js';
+import { MovedAccountForwarder } from './moved-account-forwarder.js';
+import type { UnmergedEntryStore } from './unmerged.js';
 
-export type { HomeFollower };
+export type { HomeChangeListener };
 
-export type HomeStatus =
+export type AccountHomeStatus =
   | { at: 'here' }
   | { at: 'leaving' }
   | { at: 'arriving' }
@@ -33,7 +33,7 @@ export type HomeStatus =
   | { at: 'elsewhere'; home: string | undefined };
 
 /** How long a request waits for an arriving account before it gets 503 with Retry-After. */
-export const ARRIVAL_WAIT_MS = 10_000;
+export const ACCOUNT_ARRIVAL_WAIT_MS = 10_000;
 /**
  * Time limit for flushing the log before a handover, while the user waits. A drain verifies all copies at the end
  * anyway.
@@ -43,19 +43,19 @@ const LEAVE_FLUSH_MS = 60_000;
 /** How long a handover waits for the account's bulk changes before sealing. The user is still served meanwhile. */
 const CHANGES_WAIT_MS = 30_000;
 
-export interface HomesDeps {
+export interface AccountHomeManagerDeps {
   /** PeerId of this node. */
   self: string;
   /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
-  unmerged?: Unmerged;
+  unmerged?: UnmergedEntryStore;
   /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
   changes?: { whenWritten(account: string): Promise<void> | undefined };
-  courier: LogCourier;
-  holders: Holders;
-  followers: readonly HomeFollower[];
+  courier: AccountLogTransport;
+  holders: HolderList;
+  followers: readonly HomeChangeListener[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
   /** Waits until the log partners have everything that this node wrote, or until `signal` aborts. */
@@ -64,26 +64,26 @@ export interface HomesDeps {
   logger: Logger;
 }
 
-export class Homes implements Part {
-  private readonly background: Background;
-  private readonly arrivals: Arrivals;
-  private readonly check: HomeCheck;
+export class AccountHomeManager implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly arrivals: AccountTakeovers;
+  private readonly check: LeaseConfirmationGate;
   /** The accounts that are sealed for a handover. Their requests wait until the handover finishes. */
-  private readonly sealing = new Map<string, Waited>();
+  private readonly sealing = new Map<string, Deferred>();
   /** The accounts whose lease was lost but whose cleanup is unfinished. A repeated command completes it. */
   private readonly partlyReleased = new Set<string>();
   private readonly leaving = new Map<string, { epoch: number; left: Promise<void> }>();
-  private readonly gathering: Gathering;
-  private readonly merges: Merges;
-  private readonly forwarder: Tails;
+  private readonly gathering: AccountLogCollector;
+  private readonly merges: RemoteEntryMerger;
+  private readonly forwarder: MovedAccountForwarder;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: HomesDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: AccountHomeManagerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
     const { log, leases, courier, followers } = deps;
-    this.check = new HomeCheck(leases);
-    this.gathering = new Gathering({ ...deps, background: this.background });
-    this.merges = new Merges({
+    this.check = new LeaseConfirmationGate(leases);
+    this.gathering = new AccountLogCollector({ ...deps, background: this.background });
+    this.merges = new RemoteEntryMerger({
       ...deps,
       // Merge only after the coordinator confirms the lease, or two nodes could renumber each other's history items.
       isHere: (account) =>
@@ -97,8 +97,8 @@ export class Homes implements Part {
       },
     });
     const { background, gathering, merges } = this;
-    this.arrivals = new Arrivals({ ...deps, background, gathering, merges });
-    this.forwarder = new Tails({
+    this.arrivals = new AccountTakeovers({ ...deps, background, gathering, merges });
+    this.forwarder = new MovedAccountForwarder({
       ...deps,
       offerAccount: (peer, account, signal) => courier.offerAccount(peer, account, signal),
       isBusy: (account) => this.leaving.has(account),
@@ -125,7 +125,7 @@ export class Homes implements Part {
     await this.forwarder.stop();
   }
 
-  status(account: string): HomeStatus {
+  status(account: string): AccountHomeStatus {
     if (this.arrivals.has(account)) return { at: 'arriving' };
     if (this.deps.leases.current(account) !== undefined) {
       if (this.sealing.has(account)) return { at: 'leaving' };
@@ -140,18 +140,18 @@ export class Homes implements Part {
    */
   async whenHere(account: string): Promise<void> {
     const { clock } = this.deps;
-    const end = clock.monotonic() + ARRIVAL_WAIT_MS;
+    const end = clock.monotonic() + ACCOUNT_ARRIVAL_WAIT_MS;
     // Several waits may be needed, for example when a checked account turns out to be arriving.
-    for (let leftMs = ARRIVAL_WAIT_MS; leftMs > 0; leftMs = end - clock.monotonic()) {
+    for (let leftMs = ACCOUNT_ARRIVAL_WAIT_MS; leftMs > 0; leftMs = end - clock.monotonic()) {
       const change = this.nextChange(account);
       if (change === undefined) break;
       await waitAtMost(clock, leftMs, change);
     }
     const { at } = this.status(account);
-    if (at === 'arriving') throw homeErrors('arriving');
-    if (at === 'leaving') throw homeErrors('leaving');
-    if (at === 'checking') throw homeErrors('checking');
-    if (at === 'elsewhere') throw homeErrors('moved');
+    if (at === 'arriving') throw accountHomeErrors('arriving');
+    if (at === 'leaving') throw accountHomeErrors('leaving');
+    if (at === 'checking') throw accountHomeErrors('checking');
+    if (at === 'elsewhere') throw accountHomeErrors('moved');
   }
 
   /**
@@ -159,7 +159,7 @@ export class Homes implements Part {
    * first attempt fails, but keeps retrying.
    * @throws `homes/no-holder`, `homes/superseded`, and the errors of the listeners
    */
-  adopt(account: string, from: string | undefined, lease: Lease): Promise<void> {
+  adopt(account: string, from: string | undefined, lease: HomeLeaseGrant): Promise<void> {
     return this.arrivals.adopt(account, from, lease);
   }
 
@@ -185,7 +185,7 @@ export class Homes implements Part {
    */
   async seal(account: string, signal: AbortSignal): Promise<void> {
     const written = this.deps.changes?.whenWritten(account);
-    if (written) await waitAtMost(this.deps.clock, CHANGES_WAIT_MS, orAborted(written, signal));
+    if (written) await waitAtMost(this.deps.clock, CHANGES_WAIT_MS, raceWithAbortSignal(written, signal));
     if (this.deps.leases.current(account) === undefined) return;
     if (!this.sealing.has(account)) this.sealing.set(account, waited());
     await this.deps.log.seal(account);
@@ -227,7 +227,7 @@ export class Homes implements Part {
    * Resolves when writes to moved accounts have stopped. Transfers and takeovers continue in the background.
    */
   async reconcile(
-    held: ReadonlyMap<string, Lease>,
+    held: ReadonlyMap<string, HomeLeaseGrant>,
     homeOf: (account: string) => Promise<{ home: string; epoch: number } | undefined>,
   ): Promise<void> {
     for (const account of this.deps.leases.accounts()) {
@@ -303,7 +303,7 @@ export class Homes implements Part {
     }
   }
 
-  private onApplied({ account, entries, own }: Applied): void {
+  private onApplied({ account, entries, own }: EntriesAppliedEvent): void {
     if (own) return;
     const { leases } = this.deps;
     if (leases.current(account) === undefined && !this.arrivals.has(account)) {

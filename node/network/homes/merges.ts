@@ -3,52 +3,52 @@
  * numbers in favour of the item that the user already sees, and notifies the listeners. Each account has one merge at a
  * time. Failures are retried, because the client hides one of two items with the same number.
  */
-import { blobsNamedBy } from '../../../protocol/account/entries.js';
-import type { Entry } from '../../../protocol/account/entry.js';
-import type { NamedBlob } from '../../../protocol/account/kind.js';
+import { getReferencedBlobs } from '../../../protocol/account/entries.js';
+import type { AccountLogEntry } from '../../../protocol/account/entry.js';
+import type { ReferencedBlob } from '../../../protocol/account/kind.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Slices } from '../../../protocol/runtime/slices.js';
-import { itemsIn } from '../../data/histories/item-walk.js';
-import { settleHids } from './settle.js';
-import type { RunStart, Unmerged } from './unmerged.js';
+import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { resolveHidCollisions } from './hid-collisions.js';
+import type { EntryRangeStart, UnmergedEntryStore } from './unmerged.js';
 
 const RETRY_MS = 2000;
 
-export interface MergesDeps {
+export interface RemoteEntryMergerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   /** The durable list of pending merges. Without it, they are lost in a crash. */
-  unmerged?: Pick<Unmerged, 'left' | 'merged'>;
+  unmerged?: Pick<UnmergedEntryStore, 'left' | 'merged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
   /** Called after a merge, with the blobs that the merged entries refer to. */
-  onMerged: (account: string, blobs: readonly NamedBlob[]) => Promise<void>;
+  onMerged: (account: string, blobs: readonly ReferencedBlob[]) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
 
 /** The histories, items and blobs affected by received entries that are waiting to be merged. */
 interface PendingMerge {
-  runs: RunStart[];
+  runs: EntryRangeStart[];
   histories: Set<string>;
   /** The history items that another node created or numbered. */
   items: Set<string>;
   /** The blobs that the entries refer to, by id, with the size if an entry gives it. */
-  blobs: Map<string, NamedBlob>;
+  blobs: Map<string, ReferencedBlob>;
 }
 
 const NUMBERING = new Set(['dataset.created', 'collection.created', 'item.hid']);
 
-export class Merges implements Part {
-  private readonly background: Background;
+export class RemoteEntryMerger implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private readonly waiting = new Map<string, PendingMerge>();
   private readonly merging = new Set<string>();
 
-  constructor(private readonly deps: MergesDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: RemoteEntryMergerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async stop(): Promise<void> {
@@ -66,7 +66,7 @@ export class Merges implements Part {
   }
 
   /** Queues received entries for merging. `entries` must be consecutive entries of one segment. */
-  cameIn(account: string, entries: readonly Entry[]): void {
+  cameIn(account: string, entries: readonly AccountLogEntry[]): void {
     const pending: PendingMerge = this.waiting.get(account) ?? {
       runs: [],
       histories: new Set(),
@@ -76,7 +76,7 @@ export class Merges implements Part {
     pending.runs.push(...entries.slice(0, 1));
     for (const entry of entries) {
       const { type, payload } = entry;
-      for (const named of blobsNamedBy(entry))
+      for (const named of getReferencedBlobs(entry))
         if (named.size || !pending.blobs.has(named.blob)) pending.blobs.set(named.blob, named);
       if (typeof payload.history === 'string') pending.histories.add(payload.history);
       if (NUMBERING.has(type) && typeof payload.id === 'string') pending.items.add(payload.id);
@@ -137,7 +137,7 @@ export class Merges implements Part {
   async settle(account: string, histories: ReadonlySet<string>, items: ReadonlySet<string> = new Set()): Promise<void> {
     if (histories.size === 0 && items.size === 0) return;
     const view = await this.deps.log.view(account);
-    const slices = new Slices('loading records for a merge');
+    const slices = new EventLoopYielder('loading records for a merge');
     const all = new Set(histories);
     // A renumbering entry names only its item, so look up the item's history.
     await slices.each(items, (id) => {
@@ -145,7 +145,7 @@ export class Merges implements Part {
       if (history !== undefined) all.add(history);
     });
     // Preload the records in batches, because the renumbering itself runs without yielding.
-    for (const history of all) await slices.each(itemsIn(view, history, 'dataset'), () => {});
-    await this.deps.log.append(account, (now) => settleHids(now, all, items));
+    for (const history of all) await slices.each(iterateHistoryRecords(view, history, 'dataset'), () => {});
+    await this.deps.log.append(account, (now) => resolveHidCollisions(now, all, items));
   }
 }

@@ -5,47 +5,47 @@
  * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
 import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { segmentRow } from '../../../protocol/log/rows.js';
+import { segmentRowSchema } from '../../../protocol/log/rows.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import { canReach, type Holders, holderOf } from '../replication/holders.js';
-import type { LogCourier } from './gathering.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import type { AccountLogTransport } from './log-collector.js';
 
 const OFFER_MS = 60_000;
 /** Minimum pause between rounds. Holders can change many times a second, and each round scans all members. */
 const ROUND_PAUSE_MS = 3000;
 const RETRY_MS = 30_000;
 
-export interface OrphanedEntriesDeps {
+export interface OrphanedEntryForwarderDeps {
   self: string;
   repository: string;
   store: Pick<Store, 'iterate'>;
-  holders: Holders;
+  holders: HolderList;
   /** The members that are dead or revoked. */
   lostNodes(): string[];
-  courier: Pick<LogCourier, 'offerAccount'>;
+  courier: Pick<AccountLogTransport, 'offerAccount'>;
   homeOf(account: string): Promise<string | undefined>;
   isPaused(): boolean;
   clock: Clock;
   logger: Logger;
 }
 
-export class OrphanedEntries implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class OrphanedEntryForwarder implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   /** The accounts that still have to be offered to the repository. */
   private readonly pending = new Set<string>();
   private knownLost = new Set<string>();
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: OrphanedEntriesDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: OrphanedEntryForwarderDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -80,7 +80,7 @@ export class OrphanedEntries implements Part {
     if (newlyLost.size > 0) {
       for await (const [name, row] of this.deps.store.iterate(LOG_NAMESPACE.segment)) {
         const key = parseSegmentKey(name);
-        if (key && newlyLost.has(segmentRow.parse(readJson(row)).node)) this.pending.add(key.account);
+        if (key && newlyLost.has(segmentRowSchema.parse(readJson(row)).node)) this.pending.add(key.account);
       }
     }
     this.knownLost = new Set(lost);
@@ -120,7 +120,7 @@ export class OrphanedEntries implements Part {
   }
 
   private reaches(peer: string): boolean {
-    const holder = holderOf(this.deps.holders, peer);
-    return holder !== undefined && canReach(holder);
+    const holder = findHolder(this.deps.holders, peer);
+    return holder !== undefined && isHolderReachable(holder);
   }
 }

@@ -1,22 +1,22 @@
 /**
  * Reads accounts whose home is another node. This node stores a copy of the owner's log and revalidates it before a
  * read, unless it did so in the last few seconds. Members may read each other's logs
- * (docs/decisions/011-members-read.md). Requests are not proxied to the owner's home, because that node would have to
+ * (docs/design/decisions/011-members-read.md). Requests are not proxied to the owner's home, because that node would have to
  * trust this one about the caller's identity, and could not respond while it is down.
  */
 
-import { EVERYBODY } from '../../../protocol/account/kind.js';
+import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
 import { sharingErrors } from '../../data/sharing/errors.js';
-import type { AtOtherHomes } from '../../data/sharing/owners.js';
-import type { LogCourier } from './gathering.js';
+import type { RemoteAccounts } from '../../data/sharing/owners.js';
+import type { AccountLogTransport } from './log-collector.js';
 
-export interface OtherHomesDeps {
+export interface RemoteAccountReaderDeps {
   self: string;
   directory: {
     byId(account: string): Promise<DirectoryAccount | undefined>;
@@ -25,7 +25,7 @@ export interface OtherHomesDeps {
     published(): Promise<string[]>;
   };
   leases: LeaseSource;
-  courier: Pick<LogCourier, 'pull'>;
+  courier: Pick<AccountLogTransport, 'pull'>;
   /** Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried. */
   check?: (account: string) => Promise<boolean>;
   /** Queries the members for the account that has this public name. */
@@ -55,12 +55,12 @@ interface Check {
   isCurrent: Promise<boolean>;
 }
 
-export class OtherHomes implements AtOtherHomes {
-  private readonly checks = new Recent<string, Check>(CACHED_CHECKS_MAX);
+export class RemoteAccountReader implements RemoteAccounts {
+  private readonly checks = new LruCache<string, Check>(CACHED_CHECKS_MAX);
   private publishers: { at: number; owners: Promise<string[]> } | undefined;
   private lookups = { since: 0, count: 0 };
 
-  constructor(private readonly deps: OtherHomesDeps) {}
+  constructor(private readonly deps: RemoteAccountReaderDeps) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
     const now = this.deps.clock.monotonic();
@@ -80,7 +80,7 @@ export class OtherHomes implements AtOtherHomes {
    * Returns the accounts that share items with the given account or with everybody, or undefined if the lookup fails.
    */
   async ownersShowing(audience: string): Promise<string[] | undefined> {
-    const owners = audience === EVERYBODY ? this.published() : this.deps.directory.sharedWith(audience);
+    const owners = audience === PUBLISHED_INDEX_KEY ? this.published() : this.deps.directory.sharedWith(audience);
     return owners.catch(() => undefined);
   }
 
@@ -89,7 +89,7 @@ export class OtherHomes implements AtOtherHomes {
   }
 
   refreshPublished(): Promise<void> {
-    return this.refreshSharedWith(EVERYBODY);
+    return this.refreshSharedWith(PUBLISHED_INDEX_KEY);
   }
 
   async refresh(account: string, freshMs = FRESH_MS): Promise<void> {

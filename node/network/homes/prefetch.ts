@@ -3,19 +3,19 @@
  * optimisation: skipped, failed or interrupted files are fetched on demand. The fetch itself applies the placement
  * rules.
  */
-import { type AccountView, contentOf } from '../../../protocol/account/records.js';
+import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
-import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import type { Allowance } from '../replication/allowance.js';
-import type { HomeFollower } from './arrivals.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import type { ReplicationRateLimiter } from '../replication/rate-limiter.js';
+import type { HomeChangeListener } from './arrivals.js';
 
 /** Maximum size of a prefetched file. Larger files are streamed while they arrive, so prefetching would save little. */
 export const PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
@@ -30,29 +30,29 @@ const ACCOUNT_MS = 5 * 60_000;
 /** Extra delay before each prefetch, so that repairs waiting for the same bandwidth are not starved. */
 const REPAIR_HEAD_START_MS = 10;
 
-export interface PrefetchDeps {
+export interface RecentFilePrefetcherDeps {
   log: Pick<AccountLog, 'view'>;
   blobs: Pick<BlobStore, 'has' | 'usage'>;
   tombstones: Pick<Tombstones, 'has' | 'onChange'>;
   fetch(file: BlobRef, signal: AbortSignal): Promise<void>;
   /** The bandwidth limit and hours of repairs, which also apply to prefetching. */
-  allowance: Pick<Allowance, 'isOpen' | 'fetchInMs' | 'chargeFetch'>;
+  allowance: Pick<ReplicationRateLimiter, 'isOpen' | 'fetchInMs' | 'chargeFetch'>;
   isPaused(): boolean;
   clock: Clock;
   logger: Logger;
 }
 
-export class Prefetch implements HomeFollower, Part {
-  private readonly background: Background;
+export class RecentFilePrefetcher implements HomeChangeListener, LifecycleService {
+  private readonly background: BackgroundTasks;
   private readonly accounts = new Map<string, AbortController>();
   /** Prefetches one account at a time, so that a mass failover leaves capacity for on-demand fetches. */
-  private readonly mutex = new Limit(1);
+  private readonly mutex = new Semaphore(1);
 
   constructor(
-    private readonly deps: PrefetchDeps,
+    private readonly deps: RecentFilePrefetcherDeps,
     private readonly options: { bytesMax: number },
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async adopted(account: string): Promise<void> {
@@ -91,7 +91,7 @@ export class Prefetch implements HomeFollower, Part {
 
   private async prefetch(account: string, signal: AbortSignal): Promise<void> {
     let failures = 0;
-    await fetchMany(this.filesToFetch(account, signal), signal, (file, stop) =>
+    await fetchBlobsConcurrently(this.filesToFetch(account, signal), signal, (file, stop) =>
       this.deps.fetch(file, stop).catch((error: unknown) => {
         if (++failures >= FAILURES_MAX) throw error;
       }),
@@ -133,7 +133,7 @@ async function* recentFiles(view: AccountView, now: number): AsyncGenerator<Blob
   for (const history of histories.slice(0, HISTORIES_MAX)) {
     const datasets = [];
     for (const [index, id] of view.itemIds(history.id, 'dataset').slice(-FILES_MAX).entries()) {
-      if (index % DATASETS_PER_TURN === 0) await nextTurn();
+      if (index % DATASETS_PER_TURN === 0) await yieldToEventLoop();
       const dataset = view.get('dataset', id);
       if (dataset !== undefined && isInUse(dataset)) datasets.push(dataset);
     }
@@ -141,7 +141,7 @@ async function* recentFiles(view: AccountView, now: number): AsyncGenerator<Blob
     for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) {
       // The user may have deleted the history or the dataset while earlier files were fetched.
       if (isInUse(view.get('history', history.id)) && isInUse(view.get('dataset', dataset.id)))
-        yield* contentOf(view, dataset)?.files ?? [];
+        yield* getDatasetContent(view, dataset)?.files ?? [];
     }
   }
 }

@@ -3,9 +3,9 @@
  * acknowledged entries, so the record is written in the same batch as the entries, and merging resumes at startup.
  */
 import { z } from 'zod';
-import { type Entry, type SegmentKey, segmentKeyText } from '../../../protocol/account/entry.js';
+import { type AccountLogEntry, formatSegmentKey, type SegmentKey } from '../../../protocol/account/entry.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import { entryKey } from '../../../protocol/log/namespaces.js';
+import { getEntryStoreKey } from '../../../protocol/log/namespaces.js';
 import { segmentKeySchema } from '../../../protocol/log/segment.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
@@ -14,35 +14,35 @@ const ns = NODE_NAMESPACE.unmerged;
 const runSchema = z.object({ key: segmentKeySchema, from: z.number().int(), count: z.number().int() });
 
 /** Identifies a range of consecutive log entries by its segment and first sequence number. */
-export type RunStart = SegmentKey & { seq: number };
+export type EntryRangeStart = SegmentKey & { seq: number };
 
-export class Unmerged {
+export class UnmergedEntryStore {
   constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; leases: LeaseSource }) {}
 
   /**
    * Returns the store operations that mark entries as unmerged. None unless this node is the home: a later takeover
    * checks the whole account.
    */
-  note(key: SegmentKey, entries: readonly Entry[]): StoreOp[] {
+  note(key: SegmentKey, entries: readonly AccountLogEntry[]): StoreOp[] {
     const [first] = entries;
     if (first === undefined || this.deps.leases.current(key.account) === undefined) return [];
     return [{ ns, key: toStoreKey(first), value: JSON.stringify({ key, from: first.seq, count: entries.length }) }];
   }
 
-  merged(runs: readonly RunStart[]): Promise<void> {
+  merged(runs: readonly EntryRangeStart[]): Promise<void> {
     return this.deps.store.commit(runs.map((start) => ({ ns, key: toStoreKey(start), delete: true })));
   }
 
   /** Yields the entries that previous runs left unmerged. Drops the records of accounts that have moved. */
-  async *left(log: Pick<AccountLog, 'entry'>): AsyncIterable<{ account: string; entries: Entry[] }> {
-    const gone: RunStart[] = [];
+  async *left(log: Pick<AccountLog, 'entry'>): AsyncIterable<{ account: string; entries: AccountLogEntry[] }> {
+    const gone: EntryRangeStart[] = [];
     for await (const [, row] of this.deps.store.iterate(ns)) {
       const { key, from, count } = runSchema.parse(readJson(row));
       if (this.deps.leases.current(key.account) === undefined) {
         gone.push({ ...key, seq: from });
         continue;
       }
-      const entries: Entry[] = [];
+      const entries: AccountLogEntry[] = [];
       for (let seq = from; seq < from + count; seq++) {
         const entry = await log.entry(key, seq);
         if (entry !== undefined) entries.push(entry);
@@ -53,6 +53,6 @@ export class Unmerged {
   }
 }
 
-function toStoreKey(start: RunStart): string {
-  return entryKey(segmentKeyText(start), start.seq);
+function toStoreKey(start: EntryRangeStart): string {
+  return getEntryStoreKey(formatSegmentKey(start), start.seq);
 }

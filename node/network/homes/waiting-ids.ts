@@ -2,19 +2,19 @@
  * Decides whether an unknown id may belong to an item that exists only on an unreachable node. It uses only the id and
  * the caller's own account, so it reveals nothing about other users' items.
  */
-import { KINDS } from '../../../protocol/account/kinds.js';
+import { RECORD_KIND_DEFINITIONS } from '../../../protocol/account/kinds.js';
 import type { AccountView, RecordKind } from '../../../protocol/account/records.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { entityIdSchema, nodeNumberOf } from '../../../protocol/wire/ids.js';
-import { homeErrors } from './home-errors.js';
-import type { Waiting } from './waiting.js';
+import { entityIdSchema, getNodeNumberFromId } from '../../../protocol/wire/ids.js';
+import { accountHomeErrors } from './home-errors.js';
+import type { StrandedChangesTracker } from './stranded-changes.js';
 
 /** Matches the item types whose ids can be hashes (`derivedId`), which do not identify the node that created them. */
 const DERIVED = /dataset|collection|job|invocation/;
 
-export class WaitingIds {
+export class MissingItemExplainer {
   /** The previous home of each account. The log does not name a former home none of whose entries have arrived. */
   private readonly cameFrom = new Map<string, string>();
 
@@ -22,7 +22,7 @@ export class WaitingIds {
     private readonly deps: {
       self: string;
       log: Pick<AccountLog, 'writingNodes'>;
-      waiting: Pick<Waiting, 'of'>;
+      waiting: Pick<StrandedChangesTracker, 'of'>;
       peers: { status(peer: string): PeerStatus | undefined; nameOf(peer: string): string };
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
@@ -41,14 +41,15 @@ export class WaitingIds {
   async explain(error: unknown, view: AccountView): Promise<unknown> {
     if (!isDomainError(error) || error.kind !== 'not-found') return error;
     const id = entityIdSchema.safeParse(error.data.id ?? error.data.job).data;
-    if (id === undefined || (Object.keys(KINDS) as RecordKind[]).some((kind) => view.get(kind, id))) return error;
+    if (id === undefined || (Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]).some((kind) => view.get(kind, id)))
+      return error;
     const node = await this.findLikelyNode(view.account, id, DERIVED.test(`${error.code} ${error.data.what}`));
-    return node === undefined ? error : homeErrors('waits-elsewhere', { id, node });
+    return node === undefined ? error : accountHomeErrors('waits-elsewhere', { id, node });
   }
 
   private async findLikelyNode(account: string, id: string, mayBeDerived: boolean): Promise<string | undefined> {
     const { self, log, waiting, peers, member } = this.deps;
-    const creator = member(nodeNumberOf(id));
+    const creator = member(getNodeNumberFromId(id));
     if (creator === self || (creator === undefined && !mayBeDerived)) return undefined;
     const announced = waiting.of(account).map(({ name }) => name);
     const formerHomes = [this.cameFrom.get(account) ?? [], (await log.writingNodes?.(account)) ?? []].flat();

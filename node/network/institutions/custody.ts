@@ -3,35 +3,35 @@
  * replicates its own entries. When a node is lost, the other nodes of its institution take over its segments and the
  * files that the log needs. When an institution has no node left, the homes of its users do.
  */
-import type { NamedBlob } from '../../../protocol/account/kind.js';
-import { blobsNeededBy } from '../../../protocol/account/records.js';
+import type { ReferencedBlob } from '../../../protocol/account/kind.js';
+import { listNeededBlobs } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { Institutions } from '../../accounts/institution/institutions.js';
-import type { Holders } from '../replication/holders.js';
+import type { InstitutionLogs } from '../../accounts/institution/institutions.js';
+import type { HolderList } from '../replication/holders.js';
 
 /** Delay before a review, so that a burst of member and lease changes is handled at once. */
 const REVIEW_DELAY_MS = 5000;
 
-export interface CustodyDeps {
-  institutions: Pick<Institutions, 'id' | 'idOf'>;
+export interface InstitutionLogCustodyDeps {
+  institutions: Pick<InstitutionLogs, 'id' | 'idOf'>;
   /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
   leases: Pick<HeldLeases, 'current' | 'onChange'>;
   log: Pick<AccountLog, 'view' | 'onApplied'>;
-  holders: Pick<Holders, 'onChange'>;
+  holders: Pick<HolderList, 'onChange'>;
   nodesOf: (id: string) => readonly string[];
   isGone: (peer: string) => boolean;
   /** Whether all peers run 0.3.0 or later. Older ones accept a segment of an institution's log only from its writer. */
   isUpgraded: () => boolean;
   fetch: (id: string) => Promise<void>;
-  answerFor: (id: string, blobs: Iterable<NamedBlob>) => Promise<void>;
+  answerFor: (id: string, blobs: Iterable<ReferencedBlob>) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
@@ -40,7 +40,7 @@ export interface CustodyDeps {
  * Tracks the institution logs that this node must replicate. It acts as the log replicator's lease source, so that they
  * are replicated like this node's accounts.
  */
-export class Custody implements LeaseSource, Part {
+export class InstitutionLogCustody implements LeaseSource, LifecycleService {
   private readonly inCustody = new Set<string>();
   /** The institution logs in this node's custody that have new entries whose files the ledger does not track yet. */
   private readonly grown = new Set<string>();
@@ -49,13 +49,13 @@ export class Custody implements LeaseSource, Part {
   /** Accounts whose institution has not been looked up yet. */
   private readonly arrived = new Set<string>();
   private readonly listeners = new Listeners<string>();
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: CustodyDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: InstitutionLogCustodyDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -136,7 +136,7 @@ export class Custody implements LeaseSource, Part {
     }
     if (!this.grown.delete(id)) return;
     try {
-      await answerFor(id, blobsNeededBy(await log.view(id)));
+      await answerFor(id, listNeededBlobs(await log.view(id)));
     } catch (error) {
       this.grown.add(id);
       throw error;

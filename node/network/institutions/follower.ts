@@ -7,17 +7,17 @@
  * After an hour, another institution's log counts as unconfirmed and no longer grants access to data.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { Vector } from '../../../protocol/log/segment.js';
+import type { VersionVector } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
-import type { LogCourier } from '../homes/gathering.js';
-import { canReach, type Holders, holderOf } from '../replication/holders.js';
-import { likelyHolders } from '../replication/placement.js';
+import type { AccountLogTransport } from '../homes/log-collector.js';
+import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import { rankLikelyHolders } from '../replication/placement.js';
 
-export const followerErrors = defineErrors('institution', {
+export const institutionLogSyncErrors = defineErrors('institution', {
   'log-unavailable': {
     kind: 'unavailable',
     say: "This node has not received the roles and quotas of the user's institution (log {id}).",
@@ -41,7 +41,7 @@ const NODES_MAX = 16;
  */
 const PARTNERS_PER_NODE = 4;
 
-export interface FollowerDeps {
+export interface InstitutionLogFollowerDeps {
   self: string;
   coordinator: string;
   /** The PeerIds of an institution's nodes, including those that have left. */
@@ -49,8 +49,8 @@ export interface FollowerDeps {
   /** Whether a node was drained or revoked. */
   hasLeft: (peer: string) => boolean;
   log: Pick<AccountLog, 'vector'>;
-  courier: Pick<LogCourier, 'pull'>;
-  holders: Pick<Holders, 'list' | 'get'>;
+  courier: Pick<AccountLogTransport, 'pull'>;
+  holders: Pick<HolderList, 'list' | 'get'>;
   isFrozen: () => boolean;
   clock: Clock;
   logger: Logger;
@@ -63,20 +63,20 @@ interface LogCopyState {
   /** The log pulls in progress, by peer. Each resolves to whether the peer responded. */
   pulls: Map<string, Promise<boolean>>;
   /** The version vectors announced by the peers with a pull in progress. */
-  announced: Map<string, Vector>;
+  announced: Map<string, VersionVector>;
   /** Whether any peer has answered since this node started. */
   isAnswered: boolean;
   /** Monotonic start time of the first refresh round since a peer last responded. */
   silentSince: number | undefined;
 }
 
-export class InstitutionFollower implements Part {
+export class InstitutionLogFollower implements LifecycleService {
   /** The refresh state of each institution log, by log id. The member list limits its size. */
   private readonly copies = new Map<string, LogCopyState>();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: FollowerDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: InstitutionLogFollowerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   stop(): Promise<void> {
@@ -130,7 +130,7 @@ export class InstitutionFollower implements Part {
     const announced = [...copy.announced.values()].flatMap((vector) => Object.entries(vector));
     const isBehind = announced.some(([segment, { seq }]) => (ours[segment]?.seq ?? 0) < seq);
     const isUnknown = !copy.isAnswered && Object.keys(ours).length === 0;
-    if (isBehind || isUnknown) throw followerErrors('log-unavailable', { id });
+    if (isBehind || isUnknown) throw institutionLogSyncErrors('log-unavailable', { id });
   }
 
   private copyOf(id: string): LogCopyState {
@@ -154,13 +154,13 @@ export class InstitutionFollower implements Part {
     const silent = others.filter((peer) => !answered.has(peer)).slice(-NODES_MAX);
     if (silent.length === 0) return;
     const rest = holders.list().filter(({ peer }) => !first.includes(peer));
-    const partners = silent.flatMap((node) => likelyHolders(node, rest, PARTNERS_PER_NODE).map(({ peer }) => peer));
+    const partners = silent.flatMap((node) => rankLikelyHolders(node, rest, PARTNERS_PER_NODE).map(({ peer }) => peer));
     await this.pullFromPeers(id, copy, [...new Set(partners)].slice(0, NODES_MAX));
   }
 
   private canReach(peer: string): boolean {
-    const holder = holderOf(this.deps.holders, peer);
-    return holder !== undefined && canReach(holder);
+    const holder = findHolder(this.deps.holders, peer);
+    return holder !== undefined && isHolderReachable(holder);
   }
 
   /** Pulls the log from the peers, and returns those that responded in time. */

@@ -4,15 +4,15 @@
  */
 import { LIBRARIES_PER_CALL } from '../../../protocol/calls/directory.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 
 const FRESH_MS = 3000;
 const WAIT_MS = 3000;
 const CACHED_MAX = 1000;
 
-export class LibraryLinks {
-  private readonly cache = new Recent<string, { at: number; logs: string[]; done: Promise<unknown> }>(CACHED_MAX);
+export class LibraryLogLookup {
+  private readonly cache = new LruCache<string, { at: number; logs: string[]; done: Promise<unknown> }>(CACHED_MAX);
 
   constructor(private readonly deps: { directory: { libraryLogs(ids: string[]): Promise<string[]> }; clock: Clock }) {}
 

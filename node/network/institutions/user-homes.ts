@@ -3,11 +3,11 @@ import type { UserAction } from '../../../protocol/calls/administration.js';
 import { placementErrors } from '../../../protocol/calls/placement.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { UserHomes } from '../../accounts/administration/remote-users.js';
+import type { UserHomeClient } from '../../accounts/administration/remote-users.js';
 import { accountErrors } from '../../accounts/errors.js';
-import type { AtOtherHomes } from '../../data/sharing/owners.js';
+import type { RemoteAccounts } from '../../data/sharing/owners.js';
 
-export interface NetworkUserHomesDeps {
+export interface RemoteUserAdminClientDeps {
   institution: string;
   institutionOf(account: string): Promise<string | undefined>;
   /** Whether an institution has a node that has not left permanently. */
@@ -19,7 +19,7 @@ export interface NetworkUserHomesDeps {
   listedUsers(): AsyncIterable<string>;
   /** Lists the institution's users whose logs are stored on this node. */
   heldUsers(): AsyncIterable<string>;
-  otherHomes: Required<Pick<AtOtherHomes, 'refresh' | 'currentAmong'>>;
+  otherHomes: Required<Pick<RemoteAccounts, 'refresh' | 'currentAmong'>>;
   /** Returns the node that serves the account. The query also makes the coordinator replace a failed home. */
   locate(account: string): Promise<string | undefined>;
   call(home: string, account: string, action: UserAction): Promise<unknown>;
@@ -33,8 +33,8 @@ export interface NetworkUserHomesDeps {
 const HOME_WAIT_MS = 20_000;
 const RETRY_MS = 500;
 
-export class NetworkUserHomes implements UserHomes {
-  constructor(private readonly deps: NetworkUserHomesDeps) {}
+export class RemoteUserAdminClient implements UserHomeClient {
+  constructor(private readonly deps: RemoteUserAdminClientDeps) {}
 
   async isOwnUser(account: string): Promise<boolean> {
     return (await this.deps.institutionOf(account)) === this.deps.institution;

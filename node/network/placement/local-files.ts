@@ -3,22 +3,22 @@
  * local-only file count only within its institution, and those of other files only outside this one. A file's status
  * changes with its account's, or when another user stores the same content.
  */
-import { filesInLog } from '../../../protocol/erasure/log-rows.js';
+import { listBlobsInLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
+import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { Ledger } from '../replication/ledger.js';
-import { blobsNamedBy } from '../replication/replication.js';
+import { getReferencedBlobs } from '../replication/replication.js';
 
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
 
-export interface LocalFilesDeps {
-  blobRules: BlobRules;
+export interface LocalOnlyCopyReviewerDeps {
+  blobRules: BlobPlacementRules;
   store: Store;
   log: Pick<AccountLog, 'onApplied'>;
   ledger: Pick<Ledger, 'find' | 'lapse' | 'onChange'>;
@@ -28,17 +28,17 @@ export interface LocalFilesDeps {
   logger: Logger;
 }
 
-export class LocalFiles implements Part {
+export class LocalOnlyCopyReviewer implements LifecycleService {
   /** The serial number of the placement rule under which each account's files were last reviewed. */
   private readonly reviewed = new Map<string, number | undefined>();
   private readonly waiting = new Set<string>();
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: LocalFilesDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: LocalOnlyCopyReviewerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -48,7 +48,8 @@ export class LocalFiles implements Part {
       policy.rules.onChange(() => this.wakeup.wake()),
       ledger.onChange(({ blobs }) => blobs.length > 0 && policy.hasLocalOnly && this.add(blobs)),
       log.onApplied(({ entries }) => {
-        if (policy.hasLocalOnly) this.add(entries.flatMap((entry) => blobsNamedBy(entry).map(({ blob }) => blob)));
+        if (policy.hasLocalOnly)
+          this.add(entries.flatMap((entry) => getReferencedBlobs(entry).map(({ blob }) => blob)));
       }),
     );
     this.background.run('review the copies of local-only files', async (signal) => {
@@ -81,7 +82,7 @@ export class LocalFiles implements Part {
       await policy.learn(account);
       const serial = policy.ruleOf(account)?.serial;
       if (this.reviewed.get(account) === serial) continue;
-      for await (const blob of filesInLog(this.deps.store, account)) this.waiting.add(blob);
+      for await (const blob of listBlobsInLog(this.deps.store, account)) this.waiting.add(blob);
       this.reviewed.set(account, serial);
     }
     const blobs = [...this.waiting];

@@ -5,22 +5,22 @@
  * in progress.
  */
 import { z } from 'zod';
-import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
-import { filesInLog } from '../../../protocol/erasure/log-rows.js';
+import { listBlobsInLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { LogCourier } from '../homes/gathering.js';
-import { type BlobLane, canReach, type Holders, holderOf } from '../replication/holders.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { AccountLogTransport } from '../homes/log-collector.js';
+import { type BlobTransferChannel, findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
 
 const NS = 'placement.outside';
 const RETRY = { firstMs: 2000, mostMs: 60_000 };
@@ -38,7 +38,7 @@ const row = z.object({
 });
 type Row = z.output<typeof row> & { problem?: string; wasVisited?: boolean };
 
-export interface OutsideHolder {
+export interface OutsideHolderErasureStatus {
   peerId: string;
   name: string;
   state: 'erased' | 'pending' | 'unreachable' | 'older-version' | 'left';
@@ -47,15 +47,15 @@ export interface OutsideHolder {
   problem: string | null;
 }
 
-export interface OutsideCopiesDeps {
+export interface OutsideCopyEraserDeps {
   policy: PlacementPolicy;
   store: Store;
   log: Pick<AccountLog, 'vector' | 'needs'>;
-  holders: Holders;
+  holders: HolderList;
   /** Returns the PeerIds of all current and former members, and of the repository. */
   everybody(): string[];
   describe(peer: string): { name: string; hasLeft: boolean; storeId: string | undefined };
-  lane: Pick<BlobLane, 'have'> & Pick<LogCourier, 'pull'>;
+  lane: Pick<BlobTransferChannel, 'have'> & Pick<AccountLogTransport, 'pull'>;
   fetchFrom(peer: string, blob: string, signal: AbortSignal): Promise<void>;
   evictFiles(peer: string, account: string, blobs: string[], signal: AbortSignal): Promise<{ shared: number }>;
   evictLog(peer: string, account: string, vector: Record<string, number>, signal: AbortSignal): Promise<unknown>;
@@ -63,17 +63,17 @@ export interface OutsideCopiesDeps {
   logger: Logger;
 }
 
-export class OutsideCopies implements Part {
+export class OutsideCopyEraser implements LifecycleService {
   private readonly accounts = new Map<string, Map<string, Row>>();
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
   private rounds = 0;
   private isIdle = false;
 
-  constructor(private readonly deps: OutsideCopiesDeps) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+  constructor(private readonly deps: OutsideCopyEraserDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -91,7 +91,7 @@ export class OutsideCopies implements Part {
         this.isIdle = false;
         for (const account of this.accounts.keys()) await this.visitAll(account, signal);
         this.isIdle = [...this.accounts.keys()].every((account) => this.due(account).length === 0);
-        await this.wakeup.wait(signal, this.isIdle ? undefined : pauseAfter(this.rounds++, RETRY));
+        await this.wakeup.wait(signal, this.isIdle ? undefined : getExponentialDelayMs(this.rounds++, RETRY));
       }
     });
   }
@@ -120,7 +120,7 @@ export class OutsideCopies implements Part {
     this.wake();
   }
 
-  list(account: string): OutsideHolder[] {
+  list(account: string): OutsideHolderErasureStatus[] {
     const departures = this.departures(account);
     return Array.from(this.accounts.get(account) ?? [], ([peerId, one]) => ({
       peerId,
@@ -145,13 +145,13 @@ export class OutsideCopies implements Part {
     return rows.filter(([peer, { isClean }]) => !isClean && this.deps.describe(peer).hasLeft).length;
   }
 
-  private stateOf(peer: string, known: Row, departures: number): OutsideHolder['state'] {
+  private stateOf(peer: string, known: Row, departures: number): OutsideHolderErasureStatus['state'] {
     const { hasLeft, storeId = known.storeId } = this.deps.describe(peer);
     // A holder that was restored from a backup has a new store id, and may have the erased copies again.
     if (known.isClean && storeId === known.storeId && (known.departures ?? 0) >= departures) return 'erased';
     if (hasLeft) return 'left';
-    const holder = holderOf(this.deps.holders, peer);
-    if (holder === undefined || !canReach(holder)) return 'unreachable';
+    const holder = findHolder(this.deps.holders, peer);
+    if (holder === undefined || !isHolderReachable(holder)) return 'unreachable';
     return this.deps.policy.knowsRules(peer) ? 'pending' : 'older-version';
   }
 
@@ -164,7 +164,7 @@ export class OutsideCopies implements Part {
   }
 
   private async visitAll(account: string, signal: AbortSignal): Promise<void> {
-    const limit = new Limit(CONCURRENT_HOLDERS_MAX);
+    const limit = new Semaphore(CONCURRENT_HOLDERS_MAX);
     const visit = async (peer: string, known: Row) => {
       try {
         await within(this.deps.clock, VISIT_MS, signal, (deadline) => this.visit(account, peer, known, deadline));
@@ -182,13 +182,13 @@ export class OutsideCopies implements Part {
     await lane.pull(peer, account, signal);
     const vector = Object.entries(await log.vector(account)).map(([name, { seq }]) => [name, seq] as const);
     const named = new Set<string>();
-    for await (const blob of filesInLog(store, account)) named.add(blob);
+    for await (const blob of listBlobsInLog(store, account)) named.add(blob);
     let [heldFiles, sharedFiles] = [0, 0];
     for (const files = [...named]; files.length > 0; ) {
       const page = files.splice(0, BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
       const heldThere = held.map((blob) => ({ blob }));
-      await fetchMany(heldThere, signal, async ({ blob }, stop) => {
+      await fetchBlobsConcurrently(heldThere, signal, async ({ blob }, stop) => {
         if ((await log.needs.of(blob)).neededBy.has(account)) await fetchFrom(peer, blob, stop);
       });
       heldFiles += held.length;

@@ -2,22 +2,22 @@
  * This folder applies placement rules on a member node. This file keeps the node's own signed rule in sync with its
  * options. A node that has never restricted placement signs no rule.
  */
-import type { NodeRule, PlacementRules } from '../../../protocol/placement/rules.js';
+import type { NodePlacementRule, PlacementRules } from '../../../protocol/placement/rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 
-export class OwnRule implements Part {
-  private readonly background: Background;
+export class NodePlacementRulePublisher implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
   private hasCorrected = false;
 
   constructor(
     private readonly deps: { rules: PlacementRules; signer: Signer; clock: Clock; logger: Logger },
-    private readonly options: Omit<NodeRule, 'serial'>,
+    private readonly options: Omit<NodePlacementRule, 'serial'>,
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -47,6 +47,6 @@ export class OwnRule implements Part {
   }
 }
 
-function pickAllowLists({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodeRule> = {}) {
+function pickAllowLists({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodePlacementRule> = {}) {
   return { maySendTo, mayHoldFrom, hosts };
 }

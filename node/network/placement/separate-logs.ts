@@ -7,17 +7,22 @@ import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { DomainOf } from '../replication/holder-sets.js';
-import { canReach, type Holders, type SegmentLane, siblingDomains } from '../replication/holders.js';
-import { place } from '../replication/placement.js';
+import type { FailureDomainLookup } from '../replication/holder-sets.js';
+import {
+  type AccountLogPushChannel,
+  createLocalOnlyDomainLookup,
+  type HolderList,
+  isHolderReachable,
+} from '../replication/holders.js';
+import { chooseHolders } from '../replication/placement.js';
 import type { LogPartner } from '../replication/second-holder.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
@@ -25,13 +30,13 @@ const OFFER_MS = 10 * 60_000;
 const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
 
-export interface SeparateLogsDeps {
+export interface RestrictedLogReplicatorDeps {
   policy: PlacementPolicy;
   store: Pick<Store, 'iterate' | 'commit'>;
   log: Pick<AccountLog, 'journal' | 'read' | 'onApplied' | 'writer' | 'writers'>;
   leases: Pick<HeldLeases, 'current' | 'onChange'>;
-  lane: SegmentLane;
-  holders: Holders;
+  lane: AccountLogPushChannel;
+  holders: HolderList;
   /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
   isPaused(): boolean;
@@ -53,22 +58,22 @@ interface ReplicationState {
   sending: Map<string, number>;
 }
 
-export class SeparateLogs implements Part {
+export class RestrictedLogReplicator implements LifecycleService {
   /** The accounts whose entries were omitted from at least one journal push. */
   private readonly withheld = new Set<string>();
   private readonly served = new Map<string, ReplicationState>();
   /** Cache of the chosen holders for each set of placement rules, shared by the accounts with those rules. */
   private readonly chosen = new Map<string, string[]>();
-  private readonly limits = new Map<string, Limit>();
+  private readonly limits = new Map<string, Semaphore>();
   private readonly progressed = new Listeners();
-  private readonly background: Background;
+  private readonly background: BackgroundTasks;
   private readonly releases: (() => void)[] = [];
 
   constructor(
-    private readonly deps: SeparateLogsDeps,
+    private readonly deps: RestrictedLogReplicatorDeps,
     private readonly options: { partners: number; maySendTo: readonly string[] | null },
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -140,8 +145,8 @@ export class SeparateLogs implements Part {
     };
   }
 
-  isSafe(account: string, copies: number, domainOf: DomainOf): boolean {
-    const counted = this.deps.policy.isLocalOnly(account) ? siblingDomains(this.deps.holders) : domainOf;
+  isSafe(account: string, copies: number, domainOf: FailureDomainLookup): boolean {
+    const counted = this.deps.policy.isLocalOnly(account) ? createLocalOnlyDomainLookup(this.deps.holders) : domainOf;
     const peers = [...(this.served.get(account)?.confirmed.keys() ?? [])].filter((peer) =>
       this.isUpToDateAt(account, peer),
     );
@@ -149,12 +154,12 @@ export class SeparateLogs implements Part {
   }
 
   /** Counts the separately replicated accounts whose latest change has too few copies. */
-  atRisk(copies: number, domainOf: DomainOf): number {
+  atRisk(copies: number, domainOf: FailureDomainLookup): number {
     return [...this.served.keys()].filter((account) => !this.isSafe(account, copies, domainOf)).length;
   }
 
   /** Counts the accounts that have no copy and no allowed holder. A shutdown does not wait for them. */
-  unplaceable(domainOf: DomainOf): number {
+  unplaceable(domainOf: FailureDomainLookup): number {
     return [...this.served.keys()].filter((one) => this.holdersFor(one).length === 0 && !this.isSafe(one, 1, domainOf))
       .length;
   }
@@ -233,7 +238,9 @@ export class SeparateLogs implements Part {
     const rules = `${policy.originOf(account)} ${isLocal}`;
     const known = this.chosen.get(rules);
     if (known !== undefined) return known;
-    const allowed = holders.list().filter((one) => one.serving && canReach(one) && policy.mayPlace(account, one.peer));
+    const allowed = holders
+      .list()
+      .filter((one) => one.serving && isHolderReachable(one) && policy.mayPlace(account, one.peer));
     const request = {
       key: policy.self,
       sizeBytes: 0,
@@ -243,14 +250,14 @@ export class SeparateLogs implements Part {
       maySendTo: this.options.maySendTo,
       owners: [policy.factsOf(account).institution],
     };
-    const peers = (isLocal ? allowed : place(request, allowed).chosen).map(({ peer }) => peer);
+    const peers = (isLocal ? allowed : chooseHolders(request, allowed).chosen).map(({ peer }) => peer);
     this.chosen.set(rules, peers);
     return peers;
   }
 
   private async send(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
     const { log, lane, clock, logger, storeOf } = this.deps;
-    const limit = this.limits.get(peer) ?? new Limit(CONCURRENT_ACCOUNTS_MAX);
+    const limit = this.limits.get(peer) ?? new Semaphore(CONCURRENT_ACCOUNTS_MAX);
     this.limits.set(peer, limit);
     const offer = async () => {
       const { change } = copies;
@@ -272,7 +279,7 @@ export class SeparateLogs implements Part {
       }
       copies.sending.set(peer, failures);
       this.progressed.tell();
-      if (failures > 0) await sleep(clock, pauseAfter(failures, RETRY), signal).catch(() => {});
+      if (failures > 0) await sleep(clock, getExponentialDelayMs(failures, RETRY), signal).catch(() => {});
     }
     copies.sending.delete(peer);
   }

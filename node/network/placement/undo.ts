@@ -3,36 +3,36 @@
  * log partner.
  */
 import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import { journalRow, segmentRow } from '../../../protocol/log/rows.js';
+import { journalRowSchema, segmentRowSchema } from '../../../protocol/log/rows.js';
 import { EVICTED_NAMESPACE } from '../../../protocol/placement/eviction.js';
-import { latestRule, PlacementRules } from '../../../protocol/placement/rules.js';
+import { getLatestAccountRule, PlacementRules } from '../../../protocol/placement/rules.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { counted } from '../../../protocol/runtime/text/amounts.js';
-import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
+import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { readNetworkRecord } from '../network-record.js';
 
-export async function placementObstacles(store: Store): Promise<string[]> {
+export async function findNodeRuleDowngradeBlockers(store: Store): Promise<string[]> {
   const rules = await PlacementRules.open(store);
   if (rules.revision === 0) return [];
   const coordinator = (await readNetworkRecord(store))?.coordinator;
   const [localOnly, hosted] = [new Set<string>(), new Set<string>()];
   for await (const [name, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
     const { account = '', writer = '' } = parseSegmentKey(name) ?? {};
-    if (latestRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
+    if (getLatestAccountRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
     if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) continue;
-    const { node, lease } = segmentRow.parse(readJson(bytes));
+    const { node, lease } = segmentRowSchema.parse(readJson(bytes));
     const { origin = node } = checkSegmentLease(lease, { coordinator }).lease;
     if (origin !== node && rules.nodes.get(origin)?.maySendTo) hosted.add(account);
   }
   const obstacles: string[] = [];
   if (localOnly.size > 0) {
     obstacles.push(
-      `it holds ${counted(localOnly.size, 'local-only account')}, which the older version would copy elsewhere (see \`galaxy-node user local-only\`)`,
+      `it holds ${pluralise(localOnly.size, 'local-only account')}, which the older version would copy elsewhere (see \`galaxy-node user local-only\`)`,
     );
   }
   if (hosted.size > 0) {
     obstacles.push(
-      `it has hosted ${counted(hosted.size, 'user')} whose replication.maySendTo the older version would ignore (drain this node instead)`,
+      `it has hosted ${pluralise(hosted.size, 'user')} whose replication.maySendTo the older version would ignore (drain this node instead)`,
     );
   }
   if (await hasEvictedEntries(store)) {
@@ -48,7 +48,7 @@ async function hasEvictedEntries(store: Store): Promise<boolean> {
   for await (const [account] of store.iterate(EVICTED_NAMESPACE)) evicted.add(account);
   if (evicted.size === 0) return false;
   for await (const [, bytes] of store.iterate(LOG_NAMESPACE.journal)) {
-    if (evicted.has(journalRow.parse(readJson(bytes)).account)) return true;
+    if (evicted.has(journalRowSchema.parse(readJson(bytes)).account)) return true;
   }
   return false;
 }

@@ -3,21 +3,21 @@
  * disk, starting with the blobs that have the fewest copies. Memory use is limited regardless of the number of blobs.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import { confirmedOf, type LackingSet, type Ledger } from './ledger.js';
-import type { Confirmed } from './repair.js';
+import { getConfirmedHolders, type Ledger, type UnderReplicatedSet } from './ledger.js';
+import type { ConfirmedBlobHolders } from './repair.js';
 
-export interface LackingBlob extends Confirmed {
+export interface UnderReplicatedBlob extends ConfirmedBlobHolders {
   blob: BlobId;
   size: number;
 }
 
-export interface SetToWalk extends LackingSet {
+export interface HolderSetToScan extends UnderReplicatedSet {
   /** Whether any holder could accept another copy of the blobs in this holder set. */
   canBeTaken(): boolean;
 }
 
 interface Scan {
-  sets: LackingSet[];
+  sets: UnderReplicatedSet[];
   /** The cursor at which the scan of the first holder set resumes. */
   after?: string;
   /** Whether every blob scanned so far in the first holder set is stored on this node. */
@@ -29,7 +29,7 @@ const CHANGED_IDS_MAX = 10_000;
 /** Maximum number of holder sets cached as fully scanned. */
 const SETTLED_MAX = 10_000;
 
-export class Backlog {
+export class ReplicationBacklog {
   private readonly named = new Set<BlobId>();
   private walk: Scan | undefined;
   private isDue = true;
@@ -47,7 +47,7 @@ export class Backlog {
       ledger: Pick<Ledger, 'find' | 'slice'>;
       blobs: { has(blob: BlobId): boolean };
       /** Returns the holder sets whose blobs should be replicated now, those with the fewest copies first. */
-      sets: () => SetToWalk[];
+      sets: () => HolderSetToScan[];
     },
   ) {}
 
@@ -81,7 +81,7 @@ export class Backlog {
    * Returns up to `limit` blobs to check. The result can be empty while more are pending; use `isEmpty` to detect the
    * end.
    */
-  async next(limit: number): Promise<LackingBlob[]> {
+  async next(limit: number): Promise<UnderReplicatedBlob[]> {
     this.pendingLookups += 1;
     try {
       return this.named.size > 0 ? await this.nextChanged(limit) : await this.nextScanned(limit);
@@ -90,7 +90,7 @@ export class Backlog {
     }
   }
 
-  private async nextChanged(limit: number): Promise<LackingBlob[]> {
+  private async nextChanged(limit: number): Promise<UnderReplicatedBlob[]> {
     const blobs: BlobId[] = [];
     for (const blob of this.named) {
       if (blobs.length >= limit) break;
@@ -98,10 +98,10 @@ export class Backlog {
       blobs.push(blob);
     }
     const found = await this.deps.ledger.find(blobs);
-    return [...found].map(([blob, tracked]) => ({ blob, size: tracked.size, ...confirmedOf(tracked) }));
+    return [...found].map(([blob, tracked]) => ({ blob, size: tracked.size, ...getConfirmedHolders(tracked) }));
   }
 
-  private async nextScanned(limit: number): Promise<LackingBlob[]> {
+  private async nextScanned(limit: number): Promise<UnderReplicatedBlob[]> {
     const { ledger, blobs } = this.deps;
     if (this.isDue && this.walk?.after === undefined) {
       this.isDue = false;

@@ -4,19 +4,25 @@
  * under-replicated. One query covers thousands of blobs, which is far cheaper than fetching them.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import { isBatched } from '../../../protocol/blobs/fetch-many.js';
-import { type Clock, nextTurn } from '../../../protocol/runtime/clock.js';
+import { canBatchBlobFetch } from '../../../protocol/blobs/fetch-many.js';
+import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
-import type { Allowance } from './allowance.js';
-import { type BlobLane, canReach, type Holder, type Holders, reachableHolders } from './holders.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import {
+  type BlobTransferChannel,
+  type Holder,
+  type HolderList,
+  isHolderReachable,
+  listReachableHolders,
+} from './holders.js';
 import type { Ledger } from './ledger.js';
-import { likelyHolders } from './placement.js';
+import { rankLikelyHolders } from './placement.js';
+import type { ReplicationRateLimiter } from './rate-limiter.js';
 
 const QUERY_BATCH_SIZE = 4096;
 const QUERY_TIMEOUT_MS = 20_000;
@@ -34,13 +40,13 @@ const WAITING_MAX = 20_000;
 export interface BlobFinderDeps {
   blobs: { has(blob: BlobId): boolean };
   ledger: Pick<Ledger, 'confirmBlobs'>;
-  lane: Pick<BlobLane, 'have' | 'fetch'>;
-  holders: Holders;
+  lane: Pick<BlobTransferChannel, 'have' | 'fetch'>;
+  holders: HolderList;
   clock: Clock;
   random: Random;
   logger: Logger;
-  background: Background;
-  allowance: Pick<Allowance, 'fetchInMs' | 'chargeFetch'>;
+  background: BackgroundTasks;
+  allowance: Pick<ReplicationRateLimiter, 'fetchInMs' | 'chargeFetch'>;
   /** Whether this node is still responsible for the blob and it is still under-replicated. */
   isWanted: (blob: BlobId) => boolean | Promise<boolean>;
   /** Called with blobs whose query or fetch has finished, so that the replicator checks them again. */
@@ -152,7 +158,7 @@ export class BlobFinder {
     try {
       while (this.toQuery.size > 0 && !signal.aborted) {
         const blobs = firstOf(this.toQuery, QUERY_BATCH_SIZE);
-        const semaphore = new Limit(HOLDERS_QUERIED_MAX);
+        const semaphore = new Semaphore(HOLDERS_QUERIED_MAX);
         const questions = await this.queryPlan(blobs, signal);
         await Promise.all(
           [...questions].map(([peer, batch]) => semaphore.run(() => this.queryOne(peer, batch, signal))),
@@ -170,7 +176,7 @@ export class BlobFinder {
 
   /** Chooses which blobs to query each holder about. */
   private async queryPlan(blobs: readonly BlobId[], signal: AbortSignal): Promise<Map<string, readonly BlobId[]>> {
-    const holders = reachableHolders(this.deps.holders);
+    const holders = listReachableHolders(this.deps.holders);
     if (holders.length <= HOLDERS_QUERIED_MAX) return new Map(holders.map(({ peer }) => [peer, blobs]));
     const questions = new Map<string, BlobId[]>();
     const blobsPerTurn = Math.ceil(HASHES_PER_TURN / holders.length);
@@ -181,7 +187,7 @@ export class BlobFinder {
         batch.push(blob);
         questions.set(peer, batch);
       }
-      if ((index + 1) % blobsPerTurn === 0) await nextTurn();
+      if ((index + 1) % blobsPerTurn === 0) await yieldToEventLoop();
     }
     return questions;
   }
@@ -201,13 +207,13 @@ export class BlobFinder {
 
   private startFetch(blob: BlobId, size: number | undefined, repairBytes?: number): void {
     // The ledger records an unknown size as 0.
-    const share = isBatched(size || undefined) ? SMALL_SHARE : 1;
+    const share = canBatchBlobFetch(size || undefined) ? SMALL_SHARE : 1;
     this.slotsUsed += share;
     this.fetching.add(blob);
     const refund = repairBytes === undefined ? undefined : this.deps.allowance.chargeFetch(repairBytes);
     this.deps.background.run(`fetch ${blob}`, async (signal) => {
       const { clock, lane, holders, logger } = this.deps;
-      const spared = sparedPeers(holders);
+      const spared = listNonServingPeers(holders);
       try {
         if (await this.deps.isWanted(blob)) {
           await within(clock, this.options.fetchDeadlineMs, signal, (limit) =>
@@ -250,18 +256,18 @@ export class BlobFinder {
  * Returns the reachable peers that are not serving, such as draining nodes. Background fetches avoid them, so as not to
  * bypass their bandwidth limits and hours.
  */
-export function sparedPeers(holders: Holders): Set<string> {
-  const leavers = holders.list().filter((holder) => !holder.serving && canReach(holder));
+export function listNonServingPeers(holders: HolderList): Set<string> {
+  const leavers = holders.list().filter((holder) => !holder.serving && isHolderReachable(holder));
   return new Set(leavers.map(({ peer }) => peer));
 }
 
 /** Queries the holders and returns whether any has the blob. A holder that does not respond counts as not having it. */
-export async function isHeldElsewhere(
+export async function isBlobHeldByAnyPeer(
   { lane, holders, clock }: Pick<BlobFinderDeps, 'lane' | 'holders' | 'clock'>,
   blob: BlobId,
   signal: AbortSignal,
 ): Promise<boolean> {
-  for (const { peer } of chooseHoldersToQuery(blob, reachableHolders(holders))) {
+  for (const { peer } of chooseHoldersToQuery(blob, listReachableHolders(holders))) {
     const response = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, [blob], limit)).catch(
       () => undefined,
     );
@@ -273,7 +279,7 @@ export async function isHeldElsewhere(
 
 function chooseHoldersToQuery(blob: BlobId, holders: readonly Holder[]): readonly Holder[] {
   if (holders.length <= HOLDERS_QUERIED_MAX) return holders;
-  return [...holders.filter(({ kind }) => kind === 'repository'), ...likelyHolders(blob, holders, LIKELY_MAX)];
+  return [...holders.filter(({ kind }) => kind === 'repository'), ...rankLikelyHolders(blob, holders, LIKELY_MAX)];
 }
 
 function firstOf<T>(all: Iterable<T>, count: number): T[] {

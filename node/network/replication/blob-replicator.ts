@@ -8,23 +8,36 @@
  * The backlog is on disk (backlog.ts). Only enough of it is queued in memory to keep every holder busy.
  */
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
-import type { BlobRule, BlobRules } from '../../../protocol/placement/blob-rules.js';
-import { type Clock, nextTurn } from '../../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import { Allowance, type CopyLimits } from './allowance.js';
-import { Backlog, type LackingBlob, type SetToWalk } from './backlog.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { type HolderSetToScan, ReplicationBacklog, type UnderReplicatedBlob } from './backlog.js';
 import { BlobFinder } from './blob-finder.js';
-import type { DomainOf } from './holder-sets.js';
-import { type BlobLane, canReach, type Holder, type Holders, nodesOf, whyNoHolder, withoutAway } from './holders.js';
-import { confirmedOf, type Ledger } from './ledger.js';
-import { type PlacementRequest, place } from './placement.js';
-import { Pushes } from './pushes.js';
-import { isToCopy, type Need, needOf, type Situation } from './repair.js';
+import type { FailureDomainLookup } from './holder-sets.js';
+import {
+  type BlobTransferChannel,
+  excludeOfflineHolders,
+  getHolderExclusionReason,
+  type Holder,
+  type HolderList,
+  isHolderReachable,
+  listLocalOnlyHolders,
+} from './holders.js';
+import { getConfirmedHolders, type Ledger } from './ledger.js';
+import { chooseHolders, type PlacementRequest } from './placement.js';
+import { BlobPushScheduler } from './pushes.js';
+import { type ReplicationBandwidthLimits, ReplicationRateLimiter } from './rate-limiter.js';
+import {
+  type BlobReplicationNeed,
+  getBlobReplicationNeed,
+  needsMoreCopiesNow,
+  type ReplicationContext,
+} from './repair.js';
 
-export interface BlobReplicatorOptions extends CopyLimits {
+export interface BlobReplicatorOptions extends ReplicationBandwidthLimits {
   copies: number;
   maySendTo: readonly string[] | null;
   /** Timeout of one push, regardless of its size. */
@@ -34,9 +47,9 @@ export interface BlobReplicatorOptions extends CopyLimits {
 /**
  * Totals of blobs with missing copies: `awaited` if their holders may return, and `due` if the copies must be replaced.
  */
-export type RepairCount = Record<'awaited' | 'due', { objects: number; bytes: number }>;
+export type BlobRepairTotals = Record<'awaited' | 'due', { objects: number; bytes: number }>;
 
-export interface SentCount {
+export interface ReplicationSendStats {
   bytes: { copy: number; repair: number };
   failures: number;
 }
@@ -61,22 +74,22 @@ const REFUSALS_MAX = 10_000;
 const FREE_SPACE_STEP_BYTES = 2 ** 20;
 
 /** The holders and settings shared by all blobs in one placement round. */
-interface Round extends Situation {
+interface Round extends ReplicationContext {
   serving: Holder[];
-  domainOf: DomainOf;
-  rule?: BlobRule;
+  domainOf: FailureDomainLookup;
+  rule?: BlobPlacementRule;
 }
 
 interface Track {
-  backlog: Backlog;
-  pushes: Pushes;
+  backlog: ReplicationBacklog;
+  pushes: BlobPushScheduler;
 }
 
-export class BlobReplicator implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class BlobReplicator implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly finder: BlobFinder;
-  readonly allowance: Allowance;
+  readonly allowance: ReplicationRateLimiter;
   private readonly usual: Track;
   private readonly repairs: Track;
   /** Whether some blob is parked because no holder can currently accept it. */
@@ -98,9 +111,9 @@ export class BlobReplicator implements Part {
     private readonly deps: {
       blobs: Pick<BlobStore, 'has'>;
       ledger: Ledger;
-      lane: BlobLane;
-      holders: Holders;
-      blobRules?: Pick<BlobRules, 'of' | 'policy'>;
+      lane: BlobTransferChannel;
+      holders: HolderList;
+      blobRules?: Pick<BlobPlacementRules, 'of' | 'policy'>;
       /** Whether users are currently sending requests to this node. */
       isAsked?: () => boolean;
       clock: Clock;
@@ -111,9 +124,13 @@ export class BlobReplicator implements Part {
   ) {
     this.paused = options.paused;
     this.copies = options.copies;
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
-    this.allowance = new Allowance(deps.clock, options, () => !this.isLeaving && (deps.isAsked?.() ?? false));
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
+    this.allowance = new ReplicationRateLimiter(
+      deps.clock,
+      options,
+      () => !this.isLeaving && (deps.isAsked?.() ?? false),
+    );
     this.finder = new BlobFinder(
       {
         ...deps,
@@ -193,7 +210,7 @@ export class BlobReplicator implements Part {
   }
 
   /** Returns the bytes replicated and the number of failed pushes since startup. */
-  sent(): SentCount {
+  sent(): ReplicationSendStats {
     const [usual, repairs] = [this.usual.pushes.sent, this.repairs.pushes.sent];
     return { bytes: { copy: usual.bytes, repair: repairs.bytes }, failures: usual.failures + repairs.failures };
   }
@@ -202,11 +219,11 @@ export class BlobReplicator implements Part {
    * Counts the blobs that wait for an absent holder or need repair. Linear in the number of under-replicated holder
    * sets.
    */
-  repairCount(): RepairCount {
+  repairCount(): BlobRepairTotals {
     const round = { ...this.round(), copies: this.copies };
     const count = { awaited: { objects: 0, bytes: 0 }, due: { objects: 0, bytes: 0 } };
     for (const set of this.deps.ledger.lacking(round.copies, round.domainOf)) {
-      const { is } = needOf(set, round);
+      const { is } = getBlobReplicationNeed(set, round);
       if (is !== 'awaited' && is !== 'repair') continue;
       const amount = is === 'awaited' ? count.awaited : count.due;
       amount.objects += set.blobs;
@@ -236,7 +253,7 @@ export class BlobReplicator implements Part {
 
   private track(isRepair: boolean): Track {
     const { deps, background } = this;
-    const pushes = new Pushes(
+    const pushes = new BlobPushScheduler(
       {
         ...deps,
         background,
@@ -247,7 +264,7 @@ export class BlobReplicator implements Part {
       },
       this.options,
     );
-    return { backlog: new Backlog({ ...deps, sets: () => this.setsToScan(isRepair) }), pushes };
+    return { backlog: new ReplicationBacklog({ ...deps, sets: () => this.setsToScan(isRepair) }), pushes };
   }
 
   private get tracks(): Track[] {
@@ -320,7 +337,7 @@ export class BlobReplicator implements Part {
             this.parkedUntil - this.deps.clock.monotonic(),
           );
           if (!isDone) {
-            await nextTurn();
+            await yieldToEventLoop();
             continue;
           }
         }
@@ -355,8 +372,8 @@ export class BlobReplicator implements Part {
     const common = this.round();
     for (const one of found) {
       const round = applyRule(common, rules?.get(one.blob));
-      const need = needOf(one, round);
-      if (!isToCopy(need) || finder.isAsking(one.blob)) continue;
+      const need = getBlobReplicationNeed(one, round);
+      if (!needsMoreCopiesNow(need) || finder.isAsking(one.blob)) continue;
       const right = need.is === 'repair' ? this.repairs : usual;
       if (right !== track) right.backlog.add([one.blob]);
       else if (this.deps.blobs.has(one.blob)) this.place(one, need, round, track.pushes);
@@ -365,7 +382,12 @@ export class BlobReplicator implements Part {
     return false;
   }
 
-  private place({ blob, size }: LackingBlob, need: Need, round: Round, pushes: Pushes): void {
+  private place(
+    { blob, size }: UnderReplicatedBlob,
+    need: BlobReplicationNeed,
+    round: Round,
+    pushes: BlobPushScheduler,
+  ): void {
     const { serving, domainOf, rule } = round;
     // Move the blob out of the throttled repair queue if it has become urgent: its last remote copy is lost, or this
     // node drains.
@@ -379,8 +401,8 @@ export class BlobReplicator implements Part {
     const allowed = rule === undefined ? serving : serving.filter(({ peer }) => rule.whyNot(peer) === undefined);
     const open = allowed.filter(({ peer }) => !this.hasRefused(peer, blob) && !pushes.isFailing(peer));
     const free = open.filter(({ peer, kind }) => kind === 'repository' || pushes.queuedFor(peer) < QUEUED_FOR_NODE_MAX);
-    let placement = place(request, free);
-    if (placement.missing > 0 && free.length < open.length) placement = place(request, open);
+    let placement = chooseHolders(request, free);
+    if (placement.missing > 0 && free.length < open.length) placement = chooseHolders(request, open);
     const isRarest = need.have.size === (need.is === 'repair' ? 1 : 0);
     for (const holder of placement.chosen) pushes.add(holder, blob, size, isRarest);
     if (placement.missing === 0) return;
@@ -390,20 +412,20 @@ export class BlobReplicator implements Part {
     this.offerAgain(open.length < allowed.length || rule?.isUnknown ? PARKED_MS : NO_SPACE_RETRY_MS);
   }
 
-  private request(key: string, { have, wanted }: Need): PlacementRequest {
+  private request(key: string, { have, wanted }: BlobReplicationNeed): PlacementRequest {
     const { maySendTo } = this.options;
     return { key, sizeBytes: 0, copies: wanted, ownDomain: this.deps.holders.domain, placedDomains: have, maySendTo };
   }
 
-  private setsToScan(isRepair: boolean): SetToWalk[] {
+  private setsToScan(isRepair: boolean): HolderSetToScan[] {
     const round = this.round();
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
-      const need = needOf(set, round);
-      if (!isToCopy(need) || (need.is === 'repair') !== isRepair) return [];
+      const need = getBlobReplicationNeed(set, round);
+      if (!needsMoreCopiesNow(need) || (need.is === 'repair') !== isRepair) return [];
       // Ignore `maySendTo`: it does not apply to the owners' institutions, and a holder set's owners are unknown.
       const request = { ...this.request('', need), ...(this.deps.blobRules && { maySendTo: null }) };
       const canBeTaken = () =>
-        this.deps.blobRules?.policy.hasLocalOnly || place(request, round.serving).chosen.length > 0;
+        this.deps.blobRules?.policy.hasLocalOnly || chooseHolders(request, round.serving).chosen.length > 0;
       return [{ ...set, canBeTaken }];
     });
   }
@@ -428,9 +450,9 @@ export class BlobReplicator implements Part {
   private async lackingCopies(blobs: readonly BlobId[]): Promise<BlobId[]> {
     const tracked = await this.deps.ledger.find(blobs);
     const round = this.round();
-    const isWanted = (blob: BlobId, rule?: BlobRule) => {
+    const isWanted = (blob: BlobId, rule?: BlobPlacementRule) => {
       const one = tracked.get(blob);
-      return one && isToCopy(needOf(confirmedOf(one), applyRule(round, rule)));
+      return one && needsMoreCopiesNow(getBlobReplicationNeed(getConfirmedHolders(one), applyRule(round, rule)));
     };
     // Outside copies of a local-only blob do not count, so apply its rule, or it would be dropped and immediately
     // queued again.
@@ -441,8 +463,8 @@ export class BlobReplicator implements Part {
   private round(): Round {
     const { isLeaving } = this;
     const ownDomain = this.deps.holders.domain;
-    const all = (isLeaving ? withoutAway(this.deps.holders) : this.deps.holders).list();
-    const serving = all.filter((holder) => whyNoHolder(holder, ownDomain) === undefined);
+    const all = (isLeaving ? excludeOfflineHolders(this.deps.holders) : this.deps.holders).list();
+    const serving = all.filter((holder) => getHolderExclusionReason(holder, ownDomain) === undefined);
     const domains = new Map(serving.map(({ peer, domain }) => [peer, domain]));
     // Outside the replication hours, only first copies are sent.
     const copies = this.isOpen ? this.copies : Math.min(1, this.copies);
@@ -452,18 +474,18 @@ export class BlobReplicator implements Part {
 }
 
 /** Applies a blob's placement rule to the round. The only holders of a local-only blob are its institution's nodes. */
-function applyRule(round: Round, rule: BlobRule | undefined): Round {
+function applyRule(round: Round, rule: BlobPlacementRule | undefined): Round {
   if (rule === undefined) return round;
   if (rule.localTo === undefined) return { ...round, rule };
-  const nodes = nodesOf(rule.localTo, [...round.holders.values()]);
-  const serving = nodes.filter((node) => whyNoHolder(node, undefined) === undefined);
+  const nodes = listLocalOnlyHolders(rule.localTo, [...round.holders.values()]);
+  const serving = nodes.filter((node) => getHolderExclusionReason(node, undefined) === undefined);
   const domainOf = (peer: string) => serving.find((node) => node.peer === peer)?.domain;
   return { ...round, rule, serving, domainOf, holders: new Map(nodes.map((node) => [node.peer, node])) };
 }
 
 /** Whether a holder is unchanged in every property that affects counting or sending copies. */
 function isUnchanged(now: Holder, before: Holder | undefined): boolean {
-  if (before === undefined || canReach(now) !== canReach(before)) return false;
+  if (before === undefined || isHolderReachable(now) !== isHolderReachable(before)) return false;
   return (
     now.domain === before.domain &&
     now.kind === before.kind &&

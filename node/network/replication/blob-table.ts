@@ -14,25 +14,25 @@
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { type HolderSet, HolderSets } from './holder-sets.js';
+import { BlobCountsByHolderSet, type HolderSet } from './holder-sets.js';
 
-export interface BlobRow {
+export interface LedgerBlobRow {
   size: number;
   since: number;
   by: readonly (readonly [holder: number, at: number])[];
 }
 
 /** A pseudo-confirmation, with the unused holder number 0, that marks a blob as having lost at least one copy. */
-export const LOST = [0, 0] as const;
+export const LOST_COPY_MARKER = [0, 0] as const;
 
 /** Returns a row's confirmations without the lost holders, adding the lost-copy marker if any was removed. */
-export function without({ by }: BlobRow, isGone: (holder: number) => boolean): BlobRow['by'] {
-  const left = by.filter(([holder]) => holder !== LOST[0] && !isGone(holder));
-  return left.length === by.length ? by : [LOST, ...left];
+export function removeLostHolders({ by }: LedgerBlobRow, isGone: (holder: number) => boolean): LedgerBlobRow['by'] {
+  const left = by.filter(([holder]) => holder !== LOST_COPY_MARKER[0] && !isGone(holder));
+  return left.length === by.length ? by : [LOST_COPY_MARKER, ...left];
 }
 
 /** Computes a blob's new ledger row. Undefined means no row; returning the same object means no change. */
-export type Edit = (row: BlobRow | undefined, blob: BlobId) => BlobRow | undefined;
+export type LedgerRowUpdater = (row: LedgerBlobRow | undefined, blob: BlobId) => LedgerBlobRow | undefined;
 
 export interface IndexedBlob {
   blob: BlobId;
@@ -43,7 +43,7 @@ export interface IndexedBlob {
 
 interface PendingChange {
   blobs: readonly BlobId[];
-  edit: Edit;
+  edit: LedgerRowUpdater;
   also: readonly StoreOp[];
   resolve: (changed: BlobId[]) => void;
   reject: (error: unknown) => void;
@@ -69,10 +69,10 @@ const COMPLETE = { ns: NS_OWN, key: 'index' };
 /** Maximum number of rows written in one batch or read concurrently. */
 const ROWS_PER_BATCH = 4096;
 
-export class BlobTable {
+export class LedgerBlobTable {
   private readonly holders = new Map<number, { peer: string; storeId: string }>();
   private highest = 0;
-  readonly sets = new HolderSets(this.holders);
+  readonly sets = new BlobCountsByHolderSet(this.holders);
   private readonly numbering = new Map<string, Promise<number>>();
   private waiting: PendingChange[] = [];
   private flushing: Promise<void> | undefined;
@@ -153,8 +153,8 @@ export class BlobTable {
     for (const number of numbers) this.holders.delete(number);
   }
 
-  async rows(blobs: Iterable<BlobId>): Promise<Map<BlobId, BlobRow>> {
-    const rows = new Map<BlobId, BlobRow>();
+  async rows(blobs: Iterable<BlobId>): Promise<Map<BlobId, LedgerBlobRow>> {
+    const rows = new Map<BlobId, LedgerBlobRow>();
     const ids = [...new Set(blobs)];
     for (let first = 0; first < ids.length; first += ROWS_PER_BATCH) {
       await Promise.all(
@@ -167,7 +167,7 @@ export class BlobTable {
     return rows;
   }
 
-  async *all(): AsyncIterable<[BlobId, BlobRow]> {
+  async *all(): AsyncIterable<[BlobId, LedgerBlobRow]> {
     for await (const [blob, bytes] of this.store.iterate(NS_BLOBS)) yield [blob, blobShape.parse(readJson(bytes))];
   }
 
@@ -185,7 +185,7 @@ export class BlobTable {
    * Applies `edit` to the blobs' rows, and returns the changed blobs once they are on disk. `also` is committed in the
    * same batch.
    */
-  change(blobs: readonly BlobId[], edit: Edit, also: readonly StoreOp[] = []): Promise<BlobId[]> {
+  change(blobs: readonly BlobId[], edit: LedgerRowUpdater, also: readonly StoreOp[] = []): Promise<BlobId[]> {
     return new Promise((resolve, reject) => {
       this.waiting.push({ blobs, edit, also, resolve, reject });
       this.flushing ??= this.flush();
@@ -220,7 +220,7 @@ export class BlobTable {
       this.needsReload = false;
     }
     const before = await this.rows(group.flatMap(({ blobs }) => blobs));
-    const after = new Map<BlobId, BlobRow | undefined>(before);
+    const after = new Map<BlobId, LedgerBlobRow | undefined>(before);
     const changed = group.map(({ blobs, edit }) =>
       blobs.filter((blob) => {
         const row = after.get(blob);
@@ -342,7 +342,7 @@ class Totals {
 
   constructor(private readonly before: (name: string) => HolderSet | undefined) {}
 
-  add(blob: BlobId, row: BlobRow): void {
+  add(blob: BlobId, row: LedgerBlobRow): void {
     const set = this.of(row);
     set.blobs += 1;
     set.bytes += row.size;
@@ -352,7 +352,7 @@ class Totals {
     set.isOldestGone = false;
   }
 
-  remove(blob: BlobId, row: BlobRow): void {
+  remove(blob: BlobId, row: LedgerBlobRow): void {
     const set = this.of(row);
     set.blobs -= 1;
     set.bytes -= row.size;
@@ -365,7 +365,7 @@ class Totals {
     );
   }
 
-  private of(row: BlobRow): HolderSet & { isOldestGone: boolean } {
+  private of(row: LedgerBlobRow): HolderSet & { isOldestGone: boolean } {
     const name = getSetName(row);
     const known = this.changed.get(name);
     if (known !== undefined) return known;
@@ -380,23 +380,23 @@ const SINCE_DIGITS = 15;
 /** A sentinel that sorts after every index position. */
 const LAST = '~';
 
-function getSetName({ by }: BlobRow): string {
+function getSetName({ by }: LedgerBlobRow): string {
   return by
     .map(([holder]) => holder)
     .sort((a, b) => a - b)
     .join('.');
 }
 
-function indexKey(blob: BlobId, row: BlobRow): string {
+function indexKey(blob: BlobId, row: LedgerBlobRow): string {
   return `${getSetName(row)}/${getSortKey(blob, row)}`;
 }
 
-function indexRow(blob: BlobId, row: BlobRow): StoreOp {
+function indexRow(blob: BlobId, row: LedgerBlobRow): StoreOp {
   return { ns: NS_INDEX, key: indexKey(blob, row), value: String(row.size) };
 }
 
 /** Returns a blob's sort key within its holder set: the time it was accepted, then its id. */
-function getSortKey(blob: BlobId, { since }: BlobRow): string {
+function getSortKey(blob: BlobId, { since }: LedgerBlobRow): string {
   return `${String(Math.max(0, Math.trunc(since))).padStart(SINCE_DIGITS, '0')}/${blob}`;
 }
 

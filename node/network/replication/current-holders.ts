@@ -3,14 +3,14 @@
  */
 
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { type Holder, type Holders, holderOf } from './holders.js';
+import { findHolder, type Holder, type HolderList } from './holders.js';
 
-export class CurrentHolders implements Holders {
-  private holders: Holders | undefined;
+export class SwitchableHolderList implements HolderList {
+  private holders: HolderList | undefined;
   private release: (() => void) | undefined;
   private readonly listeners = new Listeners();
 
-  use(holders: Holders | undefined): void {
+  use(holders: HolderList | undefined): void {
     this.release?.();
     this.holders = holders;
     this.release = holders?.onChange(() => this.emit());
@@ -26,7 +26,7 @@ export class CurrentHolders implements Holders {
   }
 
   get(peer: string): Holder | undefined {
-    return this.holders && holderOf(this.holders, peer);
+    return this.holders && findHolder(this.holders, peer);
   }
 
   onChange(listener: () => void): () => void {

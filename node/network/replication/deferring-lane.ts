@@ -6,19 +6,24 @@
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { LIMITS } from '../../../protocol/wire/limits.js';
-import type { LogLane, LogPush } from './holders.js';
+import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
+import type { JournalPushChannel, LogPush } from './holders.js';
 
 const RETRY_MS = 5000;
 
-export class DeferringLane {
+export class LegacyPartnerLogChannel {
   private readonly ahead = new Map<string, { position: number }>();
 
   constructor(
-    private readonly deps: { lane: LogLane; background: Background; clock: Clock; onResumed: (peer: string) => void },
+    private readonly deps: {
+      lane: JournalPushChannel;
+      background: BackgroundTasks;
+      clock: Clock;
+      onResumed: (peer: string) => void;
+    },
   ) {}
 
   /**
@@ -59,7 +64,7 @@ export class DeferringLane {
       for (let isRefused = true; isRefused; ) {
         await sleep(clock, RETRY_MS, signal);
         // Any other failure is left to the journal's own loop, which reports it.
-        isRefused = await within(clock, LIMITS.log.deadlineMs, signal, (limit) =>
+        isRefused = await within(clock, PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
           lane.push(peer, deferred, limit),
         ).then(
           () => false,

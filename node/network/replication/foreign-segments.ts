@@ -10,7 +10,7 @@ import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import type { SegmentLane } from './holders.js';
+import type { AccountLogPushChannel } from './holders.js';
 import type { Ledger } from './ledger.js';
 
 /** Timeout for sending one account's log, which can be very long. */
@@ -19,18 +19,18 @@ const OFFER_MS = 10 * 60_000;
 /** Maximum number of accounts sent concurrently. A dead node leaves hundreds, and each transfer may buffer 1 MiB. */
 const CONCURRENT_ACCOUNTS_MAX = 16;
 
-export interface ForeignSegmentsDeps {
+export interface ForeignSegmentReplicatorDeps {
   log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
   leases: LeaseSource;
   ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
     Partial<Pick<Ledger, 'isRestored'>>;
-  lane: SegmentLane;
+  lane: AccountLogPushChannel;
   /** Whether placement rules forbid sending the account to the peer. */
   withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
   clock: Clock;
 }
 
-export class ForeignSegments {
+export class ForeignSegmentReplicator {
   /**
    * The accounts still to check for each log partner. Retained while a partner is down; limited by the number of local
    * accounts.
@@ -44,7 +44,7 @@ export class ForeignSegments {
   /** Whether the initial count of all accounts has finished. */
   private isCounted = false;
 
-  constructor(private readonly deps: ForeignSegmentsDeps) {}
+  constructor(private readonly deps: ForeignSegmentReplicatorDeps) {}
 
   /** Schedules an account for recounting and sending, after it was adopted or received entries from another node. */
   changed(account: string): void {

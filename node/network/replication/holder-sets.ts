@@ -1,8 +1,8 @@
 /**
  * Counts blobs by the set of holders that confirmed them. Whether blobs have enough copies is then decided per set, and
- * recomputed only when the holders change. docs/ARCHITECTURE.md explains how many sets there can be.
+ * recomputed only when the holders change. docs/design/architecture.md explains how many sets there can be.
  */
-export type DomainOf = (peer: string) => string | undefined;
+export type FailureDomainLookup = (peer: string) => string | undefined;
 
 export interface HolderSet {
   /** The set's name: its holder numbers in ascending order, joined with dots. */
@@ -27,7 +27,7 @@ interface UnderReplicatedSets {
 /** Maximum number of cached results. Status, shutdown and the replicator each query a different number of copies. */
 const CACHED_MAX = 8;
 
-export class HolderSets {
+export class BlobCountsByHolderSet {
   private readonly sets = new Map<string, HolderSet>();
   private readonly all = { blobs: 0, bytes: 0 };
   private cache: UnderReplicatedSets[] = [];
@@ -69,7 +69,7 @@ export class HolderSets {
     return this.namesWith(holder).reduce((sum, name) => sum + (this.sets.get(name)?.blobs ?? 0), 0);
   }
 
-  count(copies: number, domainOf: DomainOf): { safe: Amount; atRisk: Amount; oldest: number | undefined } {
+  count(copies: number, domainOf: FailureDomainLookup): { safe: Amount; atRisk: Amount; oldest: number | undefined } {
     const atRisk = { blobs: 0, bytes: 0 };
     let oldest: number | undefined;
     for (const name of this.lacking(copies, domainOf).keys()) {
@@ -86,7 +86,7 @@ export class HolderSets {
   }
 
   /** Returns the holder sets that span fewer than `copies` failure domains, each with its number of domains. */
-  lacking(copies: number, domainOf: DomainOf): ReadonlyMap<string, number> {
+  lacking(copies: number, domainOf: FailureDomainLookup): ReadonlyMap<string, number> {
     const domains = new Map<number, string>();
     for (const [holder, { peer }] of this.holders) {
       const domain = domainOf(peer);
@@ -106,13 +106,13 @@ interface Amount {
   bytes: number;
 }
 
-export function holdersOf(name: string): number[] {
+export function parseHolderSetName(name: string): number[] {
   return name === '' ? [] : name.split('.').map(Number);
 }
 
 function classify({ copies, domains, sets }: UnderReplicatedSets, name: string): void {
   const distinct = new Set<string>();
-  for (const holder of holdersOf(name)) {
+  for (const holder of parseHolderSetName(name)) {
     const domain = domains.get(holder);
     if (domain !== undefined) distinct.add(domain);
   }

@@ -7,15 +7,15 @@
 import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { Liveness } from '../../../protocol/membership/liveness.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import { type Holder, type HolderAbsence, type Holders, holderOf } from './holders.js';
-import { absenceAfter } from './repair.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { findHolder, type Holder, type HolderAbsence, type HolderList } from './holders.js';
+import { classifyHolderAbsence } from './repair.js';
 
-export interface HolderWatchDeps {
-  peers: Holders & {
+export interface HolderAbsenceMonitorDeps {
+  peers: HolderList & {
     liveness(peer: string): Liveness | undefined;
     status(peer: string): Pick<PeerStatus, 'state' | 'awayUntil'> | undefined;
   };
@@ -38,9 +38,9 @@ interface Absent {
 
 const POLL_MS = 1000;
 
-export class HolderWatch implements Holders, Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class HolderAbsenceMonitor implements HolderList, LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   private readonly listeners = new Listeners();
   private absent = new Map<string, Absent>();
   /**
@@ -54,11 +54,11 @@ export class HolderWatch implements Holders, Part {
   private release: (() => void) | undefined;
 
   constructor(
-    private readonly deps: HolderWatchDeps,
+    private readonly deps: HolderAbsenceMonitorDeps,
     private readonly options: { graceMs: number },
   ) {
-    this.background = new Background({ log: deps.log });
-    this.wakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -89,7 +89,7 @@ export class HolderWatch implements Holders, Part {
   }
 
   get(peer: string): Holder | undefined {
-    const holder = holderOf(this.deps.peers, peer);
+    const holder = findHolder(this.deps.peers, peer);
     return holder && this.withAbsence(holder);
   }
 
@@ -129,7 +129,7 @@ export class HolderWatch implements Holders, Part {
     const now = clock.monotonic();
     const holders = this.isStale
       ? peers.list()
-      : [...this.absent.keys()].flatMap((peer) => holderOf(peers, peer) ?? []);
+      : [...this.absent.keys()].flatMap((peer) => findHolder(peers, peer) ?? []);
     if (this.isStale) this.isCutOff = !holders.some(({ connected }) => connected);
     this.isStale = false;
     if (this.isCutOff) this.cutOffAtMs = now;
@@ -156,7 +156,7 @@ export class HolderWatch implements Holders, Part {
     const isPresent = kind === 'repository' ? connected : liveness !== 'dead' && liveness !== 'left';
     if (isPresent && !isReturning) return undefined;
     const sinceMs = this.absent.get(peer)?.sinceMs ?? now;
-    return { name, sinceMs, absence: absenceAfter(now - sinceMs, kind, this.graceOf(sinceMs)) };
+    return { name, sinceMs, absence: classifyHolderAbsence(now - sinceMs, kind, this.graceOf(sinceMs)) };
   }
 
   private graceOf(sinceMs: number): number {

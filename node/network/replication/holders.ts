@@ -2,9 +2,9 @@
  * The interfaces through which replication uses the network: the list of holders, and the channels that transfer data
  * to them. The adapters in node/peers implement them. A standalone node has no holders.
  */
-import type { BlobId, OnComing } from '../../../protocol/blobs/blob.js';
-import type { SegmentRun } from '../../../protocol/log/segment.js';
-import type { DomainOf } from './holder-sets.js';
+import type { BlobId, IncomingBlobCallback } from '../../../protocol/blobs/blob.js';
+import type { SegmentEntryBatch } from '../../../protocol/log/segment.js';
+import type { FailureDomainLookup } from './holder-sets.js';
 
 export interface Holder {
   peer: string;
@@ -34,7 +34,7 @@ export interface Holder {
 export type HolderAbsence = 'away' | 'missing' | 'gone';
 
 /** Whether a holder is connected or can be dialled. In a large network, most holders are connected only on demand. */
-export function canReach({ connected, reachable }: Pick<Holder, 'connected' | 'reachable'>): boolean {
+export function isHolderReachable({ connected, reachable }: Pick<Holder, 'connected' | 'reachable'>): boolean {
   return reachable ?? connected;
 }
 
@@ -44,12 +44,12 @@ const CONTACTS_ASKED_MAX = 64;
  * Returns the connected nodes, which are queried while the coordinator is down. In a network of up to 51 nodes, these
  * are all members.
  */
-export function contactsAmong(holders: readonly Holder[]): string[] {
-  const contacts = holders.filter((holder) => holder.kind === 'node' && holder.connected && canReach(holder));
+export function listConnectedNodeIds(holders: readonly Holder[]): string[] {
+  const contacts = holders.filter((holder) => holder.kind === 'node' && holder.connected && isHolderReachable(holder));
   return contacts.slice(0, CONTACTS_ASKED_MAX).map(({ peer }) => peer);
 }
 
-export interface Holders {
+export interface HolderList {
   /** This node's own failure domain (its institution). Undefined on a standalone node. */
   readonly domain?: string | undefined;
   /** Returns all holders except this node, in no particular order. */
@@ -63,21 +63,24 @@ export interface Holders {
  * Returns the reason why a holder's copies do not count, or undefined if they do. A holder must be serving, responding,
  * and outside this node's institution. All copy counting uses this rule.
  */
-export function whyNoHolder({ serving, kind, domain, absence }: Holder, own: string | undefined): string | undefined {
+export function getHolderExclusionReason(
+  { serving, kind, domain, absence }: Holder,
+  own: string | undefined,
+): string | undefined {
   if (!serving) return 'not serving';
   if (absence === 'missing' || absence === 'gone') return 'does not answer';
   return kind === 'node' && domain === own ? 'same institution' : undefined;
 }
 
-export function servingHolders(holders: Pick<Holders, 'domain' | 'list'>): Holder[] {
-  return holders.list().filter((holder) => whyNoHolder(holder, holders.domain) === undefined);
+export function listServingHolders(holders: Pick<HolderList, 'domain' | 'list'>): Holder[] {
+  return holders.list().filter((holder) => getHolderExclusionReason(holder, holders.domain) === undefined);
 }
 
 /**
  * Returns a view of the holders in which temporarily offline nodes do not serve, because a drain receipt ignores their
  * copies.
  */
-export function withoutAway(holders: Holders): Holders {
+export function excludeOfflineHolders(holders: HolderList): HolderList {
   const seen = (holder: Holder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder);
   return {
     get domain() {
@@ -85,7 +88,7 @@ export function withoutAway(holders: Holders): Holders {
     },
     list: () => holders.list().map(seen),
     get: (peer) => {
-      const holder = holderOf(holders, peer);
+      const holder = findHolder(holders, peer);
       return holder && seen(holder);
     },
     onChange: (listener) => holders.onChange(listener),
@@ -93,31 +96,34 @@ export function withoutAway(holders: Holders): Holders {
 }
 
 /** Returns the serving holders that are reachable now, with the repository first. */
-export function reachableHolders(holders: Pick<Holders, 'domain' | 'list'>): Holder[] {
-  return servingHolders(holders)
-    .filter(canReach)
+export function listReachableHolders(holders: Pick<HolderList, 'domain' | 'list'>): Holder[] {
+  return listServingHolders(holders)
+    .filter(isHolderReachable)
     .sort((a, b) => Number(b.kind === 'repository') - Number(a.kind === 'repository') || (a.peer < b.peer ? -1 : 1));
 }
 
-export function holderOf(holders: Pick<Holders, 'list' | 'get'>, peer: string): Holder | undefined {
+export function findHolder(holders: Pick<HolderList, 'list' | 'get'>, peer: string): Holder | undefined {
   return holders.get ? holders.get(peer) : holders.list().find((holder) => holder.peer === peer);
 }
 
 /** Returns a lookup from a peer to its failure domain, which gives undefined for peers whose copies do not count. */
-export function servingDomains(holders: Pick<Holders, 'domain' | 'list' | 'get'>): DomainOf {
+export function createServingDomainLookup(holders: Pick<HolderList, 'domain' | 'list' | 'get'>): FailureDomainLookup {
   // This runs every second, so resolve peers lazily instead of scanning all members.
   const domains = new Map<string, string | undefined>();
   return (peer) => {
     if (!domains.has(peer)) {
-      const holder = holderOf(holders, peer);
-      domains.set(peer, holder && whyNoHolder(holder, holders.domain) === undefined ? holder.domain : undefined);
+      const holder = findHolder(holders, peer);
+      domains.set(
+        peer,
+        holder && getHolderExclusionReason(holder, holders.domain) === undefined ? holder.domain : undefined,
+      );
     }
     return domains.get(peer);
   };
 }
 
 /** Returns an institution's nodes as holders of its local-only data, each as a separate failure domain. */
-export function nodesOf(institution: string | undefined, holders: readonly Holder[]): Holder[] {
+export function listLocalOnlyHolders(institution: string | undefined, holders: readonly Holder[]): Holder[] {
   return holders.filter(({ domain }) => domain === institution).map((holder) => ({ ...holder, domain: holder.peer }));
 }
 
@@ -125,13 +131,15 @@ export function nodesOf(institution: string | undefined, holders: readonly Holde
  * Returns a failure domain lookup for local-only data, in which only the institution's nodes count, each as its own
  * domain.
  */
-export function siblingDomains(
-  holders: Pick<Holders, 'domain' | 'list' | 'get'>,
+export function createLocalOnlyDomainLookup(
+  holders: Pick<HolderList, 'domain' | 'list' | 'get'>,
   institution = holders.domain,
-): DomainOf {
+): FailureDomainLookup {
   return (peer) => {
-    const holder = holderOf(holders, peer);
-    return holder && holder.domain === institution && whyNoHolder(holder, undefined) === undefined ? peer : undefined;
+    const holder = findHolder(holders, peer);
+    return holder && holder.domain === institution && getHolderExclusionReason(holder, undefined) === undefined
+      ? peer
+      : undefined;
   };
 }
 
@@ -140,12 +148,12 @@ export interface LogPush {
   /** The journal position before the push's first one. The push covers `after` < position ≤ `through`. */
   after: number;
   through: number;
-  runs: SegmentRun[];
+  runs: SegmentEntryBatch[];
   /** Number of covered journal positions that belong to erased accounts. */
   erased?: number;
 }
 
-export interface LogLane {
+export interface JournalPushChannel {
   /**
    * Sends journal entries to a holder. Resolves after its fsync, with its highest contiguous position for that writer.
    */
@@ -153,7 +161,7 @@ export interface LogLane {
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
 }
 
-export interface SegmentLane {
+export interface AccountLogPushChannel {
   /** Sends a holder the entries of the account that it lacks, and resolves after its fsync. */
   offerAccount(peer: string, account: string, signal: AbortSignal): Promise<{ storeId: string; entries: number }>;
 }
@@ -167,16 +175,26 @@ export interface BlobPushResult {
 }
 
 /** A rate limiter. Resolves when `bytes` may be sent, or returns undefined if no limit applies. */
-export type Pacer = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
+export type TransferRateLimiter = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
 
-export interface BlobLane {
+export interface BlobTransferChannel {
   /** Pushes blobs to a holder, and resolves after the holder's fsync. */
-  send(peer: string, blobs: readonly BlobId[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult>;
+  send(
+    peer: string,
+    blobs: readonly BlobId[],
+    signal: AbortSignal,
+    pace?: TransferRateLimiter,
+  ): Promise<BlobPushResult>;
   /** Queries which of the blobs the holder has in full. */
   have(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<{ storeId: string; held: BlobId[] }>;
   /**
    * Fetches a blob into this node's store from any holder except the `spared` peers.
    * @throws `blobs/unavailable`
    */
-  fetch(blob: BlobId, signal: AbortSignal, onComing?: OnComing, spared?: ReadonlySet<string>): Promise<void>;
+  fetch(
+    blob: BlobId,
+    signal: AbortSignal,
+    onComing?: IncomingBlobCallback,
+    spared?: ReadonlySet<string>,
+  ): Promise<void>;
 }

@@ -5,18 +5,24 @@
  * Each holder has its own time of day, and one is audited at a time. Progress is saved after each query, so the audit
  * also completes on a node that restarts often.
  * A positive response renews the blob's grace period at the holder. That does not block deletion, because only blobs in
- * the ledger are queried, and unneeded ones are released first (docs/decisions/024-deleting-bytes.md).
+ * the ledger are queried, and unneeded ones are released first (docs/design/decisions/024-deleting-bytes.md).
  * Stored in `ledger.compared`: peer → JSON: since, endedAt, after.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { type BlobLane, canReach, type Holders, holderOf, whyNoHolder } from './holders.js';
+import {
+  type BlobTransferChannel,
+  findHolder,
+  getHolderExclusionReason,
+  type HolderList,
+  isHolderReachable,
+} from './holders.js';
 import type { Ledger } from './ledger.js';
 
 const NS = 'ledger.compared';
@@ -37,11 +43,11 @@ const progressShape = z.object({
 });
 type Progress = z.output<typeof progressShape>;
 
-export interface InventoriesDeps {
+export interface HolderCopyAuditorDeps {
   store: Store;
   ledger: Pick<Ledger, 'blobHolders' | 'confirmedBy' | 'compare'>;
-  lane: Pick<BlobLane, 'have'>;
-  holders: Holders;
+  lane: Pick<BlobTransferChannel, 'have'>;
+  holders: HolderList;
   clock: Clock;
   logger: Logger;
 }
@@ -50,22 +56,22 @@ export interface InventoriesDeps {
  * Returns the key's first periodic time slot after `since`. The slots of different keys are spread evenly over the
  * interval.
  */
-export function nextTurnAt(key: string, since: number, intervalMs: number): number {
+export function getNextScheduledSlot(key: string, since: number, intervalMs: number): number {
   const offsetMs = Math.floor((createHash('sha256').update(key).digest().readUInt32BE() / 2 ** 32) * intervalMs);
   return offsetMs + (Math.floor((since - offsetMs) / intervalMs) + 1) * intervalMs;
 }
 
-export class Inventories implements Part {
-  private readonly background: Background;
+export class HolderCopyAuditor implements LifecycleService {
+  private readonly background: BackgroundTasks;
   /** The audit progress of each holder in the ledger. */
   private readonly progress = new Map<string, Progress>();
   private readonly retryAt = new Map<string, number>();
 
   constructor(
-    private readonly deps: InventoriesDeps,
+    private readonly deps: HolderCopyAuditorDeps,
     private readonly options: { self: string; intervalMs: number },
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   private get pauseMs(): number {
@@ -108,7 +114,7 @@ export class Inventories implements Part {
     await this.syncHolders();
     let nextAt = Number.POSITIVE_INFINITY;
     for (const [peer, progress] of [...this.progress]) {
-      const dueAt = nextTurnAt(`${this.options.self} ${peer}`, progress.since, this.options.intervalMs);
+      const dueAt = getNextScheduledSlot(`${this.options.self} ${peer}`, progress.since, this.options.intervalMs);
       if (dueAt > clock.now()) nextAt = Math.min(nextAt, dueAt);
       else if (this.canQuery(peer)) {
         await this.compare(peer, progress, signal).catch((error: unknown) => {
@@ -140,8 +146,12 @@ export class Inventories implements Part {
   private canQuery(peer: string): boolean {
     const { holders, clock } = this.deps;
     if ((this.retryAt.get(peer) ?? 0) > clock.monotonic()) return false;
-    const holder = holderOf(holders, peer);
-    return holder !== undefined && whyNoHolder(holder, holders.domain) === undefined && canReach(holder);
+    const holder = findHolder(holders, peer);
+    return (
+      holder !== undefined &&
+      getHolderExclusionReason(holder, holders.domain) === undefined &&
+      isHolderReachable(holder)
+    );
   }
 
   private async compare(peer: string, progress: Progress, signal: AbortSignal): Promise<void> {

@@ -4,16 +4,16 @@
  * far behind on a busy node.
  */
 
-import { type SegmentKey, segmentKeyText } from '../../../protocol/account/entry.js';
+import { formatSegmentKey, type SegmentKey } from '../../../protocol/account/entry.js';
 import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.js';
-import type { SegmentRun } from '../../../protocol/log/segment.js';
-import { bytesAround, RUNS_MAX } from '../../../protocol/log/short-runs.js';
-import { LIMITS } from '../../../protocol/wire/limits.js';
+import type { SegmentEntryBatch } from '../../../protocol/log/segment.js';
+import { ENTRY_BATCHES_PER_MESSAGE_MAX, getBatchOverheadBytes } from '../../../protocol/log/short-runs.js';
+import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { LogPush } from './holders.js';
 
 const ITEMS_PER_PUSH = 2048;
 /** Maximum size of a push's entries and headers. Half the message limit, because base64 adds a third. */
-const BYTES_PER_PUSH = LIMITS.log.messageBytesMax / 2;
+const BYTES_PER_PUSH = PROTOCOL_LIMITS.log.messageBytesMax / 2;
 /**
  * The multiple of its proportional share of a push that is first read from each segment, because entries vary in size.
  */
@@ -30,7 +30,7 @@ interface SegmentRange {
  * Builds the push that follows journal position `after`. `width`, in (0, 1], scales its maximum size for slow
  * connections.
  */
-export async function nextPush(
+export async function buildNextJournalPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
@@ -62,7 +62,7 @@ export async function nextPush(
  * duplicates, so the journal's first remaining entry is repeated for each erased one. Returns undefined if no entry
  * remains.
  */
-export async function paddedPush(
+export async function buildLegacyJournalPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
@@ -75,9 +75,9 @@ export async function paddedPush(
   }
   const padding = await log.read(first.key, first.seq, 1, first.seq);
   if (padding === undefined) throw new Error('an account was erased while the journal was read');
-  const bytes = bytesAround(padding) + (padding.entries[0]?.byteLength ?? 0);
-  const positions = Math.min(RUNS_MAX, Math.ceil(BYTES_PER_PUSH / 2 / bytes));
-  const push = await nextPush(log, writer, after, positions / ITEMS_PER_PUSH);
+  const bytes = getBatchOverheadBytes(padding) + (padding.entries[0]?.byteLength ?? 0);
+  const positions = Math.min(ENTRY_BATCHES_PER_MESSAGE_MAX, Math.ceil(BYTES_PER_PUSH / 2 / bytes));
+  const push = await buildNextJournalPush(log, writer, after, positions / ITEMS_PER_PUSH);
   if (push === undefined) throw new Error('an account was erased while the journal was read');
   const { erased = 0, runs, through } = push;
   return { writer, after, through, runs: [...runs, ...Array.from({ length: erased }, () => padding)] };
@@ -88,10 +88,10 @@ function groupBySegment(items: readonly JournalItem[]): SegmentRange[] {
   const ranges = new Map<string, SegmentRange>();
   for (const { key, seq, isErased } of items) {
     if (isErased) continue;
-    const name = segmentKeyText(key);
+    const name = formatSegmentKey(key);
     const before = ranges.get(name);
     if (before !== undefined) before.through = seq;
-    else if (ranges.size < RUNS_MAX) ranges.set(name, { key, from: seq, through: seq });
+    else if (ranges.size < ENTRY_BATCHES_PER_MESSAGE_MAX) ranges.set(name, { key, from: seq, through: seq });
     else break;
   }
   return [...ranges.values()];
@@ -103,17 +103,17 @@ function groupBySegment(items: readonly JournalItem[]): SegmentRange[] {
  */
 function takeFittingPrefix(
   items: readonly JournalItem[],
-  runs: readonly SegmentRun[],
+  runs: readonly SegmentEntryBatch[],
   bytesMax: number,
 ): readonly JournalItem[] {
-  const bySegment = new Map(runs.map((run) => [segmentKeyText(run.key), run]));
+  const bySegment = new Map(runs.map((run) => [formatSegmentKey(run.key), run]));
   let bytes = 0;
   for (const [index, { key, seq, isErased }] of items.entries()) {
     if (isErased) continue;
-    const run = bySegment.get(segmentKeyText(key));
+    const run = bySegment.get(formatSegmentKey(key));
     const entry = run?.entries[seq - run.from];
     if (run === undefined || entry === undefined) return items.slice(0, index);
-    bytes += entry.byteLength + (seq === run.from ? bytesAround(run) : 0);
+    bytes += entry.byteLength + (seq === run.from ? getBatchOverheadBytes(run) : 0);
     if (index > 0 && bytes > bytesMax) return items.slice(0, index);
   }
   return items;
@@ -130,14 +130,14 @@ const SHARED_PUSHES_MAX = 4;
  * Caches journal pushes, so that partners at the same position share one. Reading and signing a push costs about as
  * much as accepting its changes did.
  */
-export class SharedPushes {
+export class JournalPushCache {
   private readonly cache = new Map<string, { push: Promise<LogPush | undefined>; takers: number }>();
 
   constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
 
   /** Returns the next push after journal position `after`. A cached push may not include the newest entries. */
   next(writer: string, after: number, width: number): Promise<LogPush | undefined> {
-    if (width < 1) return nextPush(this.deps.log, writer, after, width);
+    if (width < 1) return buildNextJournalPush(this.deps.log, writer, after, width);
     const name = `${writer}/${after}`;
     const shared = this.cache.get(name) ?? this.build(name, writer, after);
     shared.takers += 1;
@@ -146,7 +146,7 @@ export class SharedPushes {
   }
 
   private build(name: string, writer: string, after: number) {
-    const shared = { push: nextPush(this.deps.log, writer, after), takers: 0 };
+    const shared = { push: buildNextJournalPush(this.deps.log, writer, after), takers: 0 };
     const drop = () => this.cache.get(name) === shared && this.cache.delete(name);
     shared.push.then((push) => (push?.through ?? after) - after < SHARED_ITEMS_MIN && drop(), drop);
     const [oldest] = this.cache.keys();

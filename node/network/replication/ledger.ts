@@ -13,15 +13,21 @@
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { SharedLock } from '../../../protocol/runtime/shared-lock.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { type BlobRow, BlobTable, type IndexedBlob, LOST, without } from './blob-table.js';
-import { type DomainOf, holdersOf } from './holder-sets.js';
-import type { Confirmed } from './repair.js';
+import {
+  type IndexedBlob,
+  type LedgerBlobRow,
+  LedgerBlobTable,
+  LOST_COPY_MARKER,
+  removeLostHolders,
+} from './blob-table.js';
+import { type FailureDomainLookup, parseHolderSetName } from './holder-sets.js';
+import type { ConfirmedBlobHolders } from './repair.js';
 
-export interface Confirmation {
+export interface BlobCopyConfirmation {
   peer: string;
   storeId: string;
   at: number;
@@ -32,7 +38,7 @@ export interface TrackedBlob {
   size: number;
   /** When this node started tracking the blob, in ms since the Unix epoch. */
   since: number;
-  confirmations: Confirmation[];
+  confirmations: BlobCopyConfirmation[];
   /** Set if the blob has lost a copy, in which case new copies count as repairs. */
   hasLostCopy?: true;
 }
@@ -69,15 +75,15 @@ const NS_CURSOR = 'ledger.cursor';
 const NS_OWN = 'ledger.own';
 
 /** A group of under-replicated blobs with the same holders, and the number of failure domains that have them. */
-export interface LackingSet extends Confirmed {
+export interface UnderReplicatedSet extends ConfirmedBlobHolders {
   name: string;
   domains: number;
   blobs: number;
   bytes: number;
 }
 
-export class Ledger implements Part {
-  private readonly table: BlobTable;
+export class Ledger implements LifecycleService {
+  private readonly table: LedgerBlobTable;
   /** The confirmed journal positions, by writer and then by holder. */
   private readonly logs = new Map<string, Map<string, LogConfirmation>>();
   /** The confirmations of segments written by other nodes, by holder and then by account. */
@@ -96,7 +102,7 @@ export class Ledger implements Part {
     private readonly deps: { store: Store; clock: Clock },
     private readonly options: { storeId?: string } = {},
   ) {
-    this.table = new BlobTable(deps.store);
+    this.table = new LedgerBlobTable(deps.store);
   }
 
   /**
@@ -166,7 +172,7 @@ export class Ledger implements Part {
 
   /** Starts tracking the blobs of an account whose former home was lost. Their missing copies count as repairs. */
   inherit(blobs: readonly { blob: BlobId; size: number }[]): Promise<BlobId[]> {
-    return this.lock.share(() => this.trackNow(blobs, undefined, [LOST]));
+    return this.lock.share(() => this.trackNow(blobs, undefined, [LOST_COPY_MARKER]));
   }
 
   /** Records that a holder has the blobs. Untracked blobs are ignored. */
@@ -261,12 +267,12 @@ export class Ledger implements Part {
   }
 
   /** Returns the holder sets that span fewer than `copies` failure domains, those with the fewest first. */
-  lacking(copies: number, domainOf: DomainOf): LackingSet[] {
+  lacking(copies: number, domainOf: FailureDomainLookup): UnderReplicatedSet[] {
     return [...this.table.sets.lacking(copies, domainOf)]
       .map(([name, domains]) => {
         const { blobs = 0, bytes = 0 } = this.table.sets.get(name) ?? {};
         const peers = this.peersOf(name);
-        return { name, domains, blobs, bytes, peers, hasLostCopy: peers.length < holdersOf(name).length };
+        return { name, domains, blobs, bytes, peers, hasLostCopy: peers.length < parseHolderSetName(name).length };
       })
       .sort((a, b) => a.domains - b.domains);
   }
@@ -361,7 +367,7 @@ export class Ledger implements Part {
   }
 
   /** Counts the safe and the at-risk blobs. The cost depends on the holders, not on the number of blobs. */
-  count(copies: number, domainOf: DomainOf): DurabilityCount {
+  count(copies: number, domainOf: FailureDomainLookup): DurabilityCount {
     const { safe, atRisk, oldest } = this.table.sets.count(copies, domainOf);
     const oldestAgeMs = oldest === undefined ? 0 : Math.max(0, this.deps.clock.now() - oldest);
     return { safe, atRisk: { ...atRisk, oldestAgeMs } };
@@ -374,7 +380,7 @@ export class Ledger implements Part {
   private async trackNow(
     blobs: readonly { blob: BlobId; size: number }[],
     cursor: { writer: string; position: number } | undefined,
-    by: BlobRow['by'] = [],
+    by: LedgerBlobRow['by'] = [],
   ): Promise<BlobId[]> {
     const since = this.deps.clock.now();
     const sizes = new Map(blobs.map(({ blob, size }) => [blob, size]));
@@ -397,7 +403,10 @@ export class Ledger implements Part {
     const confirmed = await this.table.change(blobs, (row) => {
       if (row === undefined || row.by.some(([holder]) => holder === number)) return row;
       // Remove invalidated holders now, since the row is rewritten anyway.
-      return { ...row, by: [...without(row, (holder) => this.table.holder(holder) === undefined), [number, at]] };
+      return {
+        ...row,
+        by: [...removeLostHolders(row, (holder) => this.table.holder(holder) === undefined), [number, at]],
+      };
     });
     if (confirmed.length > 0) this.listeners.tell({ blobs: confirmed, log: false });
   }
@@ -409,13 +418,15 @@ export class Ledger implements Part {
   ): Promise<number> {
     const isGone = (holder: number) => gone.includes(holder);
     const lapsed = await this.table.change(blobs, (row, blob) =>
-      row?.by.some(([holder]) => isGone(holder)) && isStillLost(blob) ? { ...row, by: without(row, isGone) } : row,
+      row?.by.some(([holder]) => isGone(holder)) && isStillLost(blob)
+        ? { ...row, by: removeLostHolders(row, isGone) }
+        : row,
     );
     if (lapsed.length > 0) this.listeners.tell({ blobs: lapsed, log: false });
     return lapsed.length;
   }
 
-  private read({ size, since, by }: BlobRow): TrackedBlob {
+  private read({ size, since, by }: LedgerBlobRow): TrackedBlob {
     const confirmations = by.flatMap(([number, at]) => {
       const holder = this.table.holder(number);
       return holder === undefined ? [] : [{ ...holder, at }];
@@ -424,7 +435,7 @@ export class Ledger implements Part {
   }
 
   private peersOf(set: string): string[] {
-    return holdersOf(set).flatMap((number) => this.table.holder(number)?.peer ?? []);
+    return parseHolderSetName(set).flatMap((number) => this.table.holder(number)?.peer ?? []);
   }
 
   private recordStoreId(peer: string, storeId: string): void {
@@ -434,7 +445,10 @@ export class Ledger implements Part {
 }
 
 /** Returns the failure domains that have a confirmed copy of a blob. Revoked and draining peers are ignored. */
-export function domainsOf(tracked: TrackedBlob, domainOf: (peer: string) => string | undefined): Set<string> {
+export function getConfirmedFailureDomains(
+  tracked: TrackedBlob,
+  domainOf: (peer: string) => string | undefined,
+): Set<string> {
   const domains = new Set<string>();
   for (const { peer } of tracked.confirmations) {
     const domain = domainOf(peer);
@@ -443,7 +457,7 @@ export function domainsOf(tracked: TrackedBlob, domainOf: (peer: string) => stri
   return domains;
 }
 
-export function confirmedOf({ confirmations, hasLostCopy }: TrackedBlob): Confirmed {
+export function getConfirmedHolders({ confirmations, hasLostCopy }: TrackedBlob): ConfirmedBlobHolders {
   return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
 }
 

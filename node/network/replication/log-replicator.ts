@@ -8,23 +8,30 @@
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import { LIMITS } from '../../../protocol/wire/limits.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { SeparateLogs } from '../placement/separate-logs.js';
-import { DeferringLane } from './deferring-lane.js';
-import { ForeignSegments } from './foreign-segments.js';
-import { canReach, type Holders, holderOf, type LogLane, type LogPush, type SegmentLane } from './holders.js';
-import { nextPush, paddedPush, SharedPushes } from './journal-push.js';
+import type { RestrictedLogReplicator } from '../placement/separate-logs.js';
+import { LegacyPartnerLogChannel } from './deferring-lane.js';
+import { ForeignSegmentReplicator } from './foreign-segments.js';
+import {
+  type AccountLogPushChannel,
+  findHolder,
+  type HolderList,
+  isHolderReachable,
+  type JournalPushChannel,
+  type LogPush,
+} from './holders.js';
+import { buildLegacyJournalPush, buildNextJournalPush, JournalPushCache } from './journal-push.js';
 import type { Ledger } from './ledger.js';
-import { PartnerProgress } from './partner-progress.js';
-import { place, siblingsFor } from './placement.js';
+import { LogPartnerProgress } from './partner-progress.js';
+import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
 import type { LogPartner, LogPartners } from './second-holder.js';
 
 export interface LogReplicatorOptions {
@@ -44,7 +51,7 @@ const COUNT_RETRY_MS = 5000;
 
 const WIDTH_MIN = 1 / 16;
 /** A push that finishes within this time doubles the size of the next, which then still fits the call's deadline. */
-const QUICK_MS = LIMITS.log.deadlineMs / 3;
+const QUICK_MS = PROTOCOL_LIMITS.log.deadlineMs / 3;
 
 /** Sends one batch, scaled to the fraction `width` of the maximum size. Returns whether more may be pending. */
 type Send = (width: number, signal: AbortSignal) => Promise<boolean>;
@@ -52,21 +59,21 @@ type Send = (width: number, signal: AbortSignal) => Promise<boolean>;
 type JournalSource = Pick<AccountLog, 'journal' | 'read'>;
 
 interface Worker {
-  journal: Wakeup;
-  foreign: Wakeup;
+  journal: WakeupSignal;
+  foreign: WakeupSignal;
   controller: AbortController;
-  progress: PartnerProgress;
+  progress: LogPartnerProgress;
   isSibling: boolean;
 }
 
-export class LogReplicator implements LogPartners, Part {
-  private readonly background: Background;
+export class LogReplicator implements LogPartners, LifecycleService {
+  private readonly background: BackgroundTasks;
   private readonly workers = new Map<string, Worker>();
   private readonly releases: (() => void)[] = [];
-  private readonly foreign: ForeignSegments;
-  private readonly pushes: SharedPushes;
-  private readonly deferring: DeferringLane;
-  private readonly toCount: Wakeup;
+  private readonly foreign: ForeignSegmentReplicator;
+  private readonly pushes: JournalPushCache;
+  private readonly deferring: LegacyPartnerLogChannel;
+  private readonly toCount: WakeupSignal;
   private readonly progressed = new Listeners();
   private paused: boolean;
   /**
@@ -80,27 +87,31 @@ export class LogReplicator implements LogPartners, Part {
       log: AccountLog;
       ledger: Ledger;
       leases: Pick<HeldLeases, 'current' | 'onChange'>;
-      lane: LogLane & SegmentLane;
-      separate?: SeparateLogs;
-      holders: Holders;
+      lane: JournalPushChannel & AccountLogPushChannel;
+      separate?: RestrictedLogReplicator;
+      holders: HolderList;
       clock: Clock;
       random: Random;
       logger: Logger;
     },
     private readonly options: LogReplicatorOptions,
   ) {
-    this.background = new Background({ log: deps.logger });
+    this.background = new BackgroundTasks({ log: deps.logger });
     this.paused = options.paused;
     const { separate, leases } = deps;
-    this.foreign = new ForeignSegments({
+    this.foreign = new ForeignSegmentReplicator({
       ...deps,
       leases: { current: (account) => (separate?.has(account) ? undefined : leases.current(account)) },
       withholds: (account, peer) => separate?.withholds(account, peer),
     });
     const log = separate?.without((account) => separate.isOutsideJournal(account)) ?? deps.log;
-    this.pushes = new SharedPushes({ log, partners: () => this.workers.size });
-    this.toCount = new Wakeup(deps.clock);
-    this.deferring = new DeferringLane({ ...deps, background: this.background, onResumed: (peer) => this.wake(peer) });
+    this.pushes = new JournalPushCache({ log, partners: () => this.workers.size });
+    this.toCount = new WakeupSignal(deps.clock);
+    this.deferring = new LegacyPartnerLogChannel({
+      ...deps,
+      background: this.background,
+      onResumed: (peer) => this.wake(peer),
+    });
   }
 
   async start(): Promise<void> {
@@ -185,7 +196,7 @@ export class LogReplicator implements LogPartners, Part {
     const { separate, holders } = this.deps;
     if (!separate?.has(account)) return partners;
     // No account in the journal is withheld from the repository, so its journal position still counts.
-    const isRepository = ({ peer }: LogPartner) => holderOf(holders, peer)?.kind === 'repository';
+    const isRepository = ({ peer }: LogPartner) => findHolder(holders, peer)?.kind === 'repository';
     return [
       ...separate.progress(account),
       ...(separate.isOutsideJournal(account) ? [] : partners.filter(isRepository)),
@@ -210,7 +221,7 @@ export class LogReplicator implements LogPartners, Part {
         wanted.every(({ writer, last }) => (this.deps.ledger.logConfirmation(writer, peer)?.position ?? 0) >= last),
       );
     this.wakeAll();
-    const changes = new Wakeup(this.deps.clock);
+    const changes = new WakeupSignal(this.deps.clock);
     const onChange = () => changes.wake();
     const releases = [this.deps.ledger.onChange(onChange), this.deps.holders.onChange(onChange)];
     try {
@@ -241,8 +252,8 @@ export class LogReplicator implements LogPartners, Part {
   assign(): void {
     if (this.workers.size > 0) this.isCutOff = [...this.workers.values()].every(({ progress }) => progress.isLost);
     const holders = this.deps.holders.list().filter(({ peer }) => this.deps.separate?.mayFollow(peer) ?? true);
-    const repositories = holders.filter((holder) => holder.kind === 'repository' && canReach(holder));
-    const { chosen } = place(
+    const repositories = holders.filter((holder) => holder.kind === 'repository' && isHolderReachable(holder));
+    const { chosen } = chooseHolders(
       {
         key: this.options.peerId,
         sizeBytes: 0,
@@ -253,7 +264,12 @@ export class LogReplicator implements LogPartners, Part {
       },
       holders.filter((holder) => holder.kind === 'node'),
     );
-    const siblings = siblingsFor(this.options.peerId, this.deps.holders.domain, holders, this.options.siblings ?? 0);
+    const siblings = chooseSameInstitutionHolders(
+      this.options.peerId,
+      this.deps.holders.domain,
+      holders,
+      this.options.siblings ?? 0,
+    );
     const wanted = new Set([...repositories, ...chosen, ...siblings].map((holder) => holder.peer));
     for (const [peer, worker] of this.workers) {
       if (wanted.has(peer)) continue;
@@ -288,7 +304,7 @@ export class LogReplicator implements LogPartners, Part {
    * Runs a partner's send loop. A full message may time out on a slow connection, so the batch size drops after a
    * failure and grows while pushes are fast.
    */
-  private async runSendLoop(peer: string, wakeup: Wakeup, send: Send, signal: AbortSignal): Promise<void> {
+  private async runSendLoop(peer: string, wakeup: WakeupSignal, send: Send, signal: AbortSignal): Promise<void> {
     const { clock, random, logger } = this.deps;
     let failures = 0;
     let width = 1;
@@ -316,27 +332,27 @@ export class LogReplicator implements LogPartners, Part {
    */
   private startWorker(peer: string): void {
     const { clock, lane, log, holders } = this.deps;
-    const progress = new PartnerProgress(
+    const progress = new LogPartnerProgress(
       {
         probe: (signal) => lane.position(peer, log.writer, signal),
-        isConnected: () => holderOf(holders, peer)?.connected === true,
+        isConnected: () => findHolder(holders, peer)?.connected === true,
         onChange: () => this.progressed.tell(),
         background: this.background,
         clock,
       },
       this.isCutOff ? 'silent' : 'new',
     );
-    const holder = holderOf(holders, peer);
+    const holder = findHolder(holders, peer);
     const isSibling = holder?.kind === 'node' && holder.domain === holders.domain;
     const worker = {
-      journal: new Wakeup(clock),
-      foreign: new Wakeup(clock),
+      journal: new WakeupSignal(clock),
+      foreign: new WakeupSignal(clock),
       controller: new AbortController(),
       progress,
       isSibling,
     };
     this.workers.set(peer, worker);
-    const run = (what: string, wakeup: Wakeup, send: Send) =>
+    const run = (what: string, wakeup: WakeupSignal, send: Send) =>
       this.background.run(`${what} to ${peer}`, (signal) =>
         this.runSendLoop(peer, wakeup, send, AbortSignal.any([signal, worker.controller.signal])),
       );
@@ -356,7 +372,7 @@ export class LogReplicator implements LogPartners, Part {
 
   private async sendPending(
     peer: string,
-    progress: PartnerProgress,
+    progress: LogPartnerProgress,
     queried: Set<string>,
     width: number,
     signal: AbortSignal,
@@ -393,7 +409,7 @@ export class LogReplicator implements LogPartners, Part {
     const { separate, log } = this.deps;
     if (separate === undefined) return this.push(peer, push, log, last, signal);
     const rebuild = async (source: JournalSource) => {
-      const rebuilt = await nextPush(source, push.writer, push.after, width);
+      const rebuilt = await buildNextJournalPush(source, push.writer, push.after, width);
       if (rebuilt === undefined) throw new Error('an account was erased while the journal was read');
       return rebuilt;
     };
@@ -415,13 +431,13 @@ export class LogReplicator implements LogPartners, Part {
     log: JournalSource,
     last: number,
     signal: AbortSignal,
-  ): ReturnType<LogLane['push']> {
+  ): ReturnType<JournalPushChannel['push']> {
     const { lane } = this.deps;
     try {
       return await this.deferring.push(peer, push, signal);
     } catch (error) {
       if (!push.erased || !isDomainError(error, 'exchange/incomplete')) throw error;
-      const padded = await paddedPush(log, push.writer, push.after);
+      const padded = await buildLegacyJournalPush(log, push.writer, push.after);
       if (padded !== undefined) return this.deferring.push(peer, padded, signal);
       // Every entry of this journal was erased, so the peer lacks nothing.
       return { ...(await lane.position(peer, push.writer, signal)), position: last };
@@ -434,6 +450,6 @@ export class LogReplicator implements LogPartners, Part {
   }
 
   private withDeadline<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
-    return within(this.deps.clock, LIMITS.log.deadlineMs, signal, work);
+    return within(this.deps.clock, PROTOCOL_LIMITS.log.deadlineMs, signal, work);
   }
 }

@@ -8,7 +8,7 @@
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 
 const PROBE_AFTER_MS = 1000;
@@ -16,7 +16,7 @@ const PROBE_DEADLINE_MS = 3500;
 
 type PartnerState = 'new' | 'responding' | 'silent' | 'failing';
 
-export class PartnerProgress {
+export class LogPartnerProgress {
   /** Whether the partner has been fully up to date at least once since its last failure. */
   hasCaughtUp = false;
   /**
@@ -30,7 +30,7 @@ export class PartnerProgress {
       probe: (signal: AbortSignal) => Promise<unknown>;
       isConnected: () => boolean;
       onChange: () => void;
-      background: Pick<Background, 'run'>;
+      background: Pick<BackgroundTasks, 'run'>;
       clock: Clock;
     },
     private state: PartnerState = 'new',

@@ -5,7 +5,7 @@
  * moving data. Existing copies are recorded in the ledger and never recomputed.
  */
 import { createHash } from 'node:crypto';
-import { canReach, type Holder, whyNoHolder } from './holders.js';
+import { getHolderExclusionReason, type Holder, isHolderReachable } from './holders.js';
 
 export interface PlacementRequest {
   /** The rendezvous hashing key: a blob id, or a node's PeerId when choosing its log partners. */
@@ -22,7 +22,7 @@ export interface PlacementRequest {
   owners?: readonly (string | undefined)[] | undefined;
 }
 
-export interface Placement {
+export interface HolderSelection {
   /** The chosen holders, in order of preference. */
   chosen: Holder[];
   /** The candidates that were not chosen, each with the reason. */
@@ -31,8 +31,8 @@ export interface Placement {
   missing: number;
 }
 
-export function place(request: PlacementRequest, candidates: readonly Holder[]): Placement {
-  const passedOver: Placement['passedOver'] = [];
+export function chooseHolders(request: PlacementRequest, candidates: readonly Holder[]): HolderSelection {
+  const passedOver: HolderSelection['passedOver'] = [];
   const fit = candidates.filter((candidate) => {
     const reason = getRejectionReason(request, candidate);
     if (reason) passedOver.push({ peer: candidate.peer, reason });
@@ -60,9 +60,9 @@ export function place(request: PlacementRequest, candidates: readonly Holder[]):
 /**
  * Guesses which holders have a key's data, by ranking them as a placement would now. The shared repository comes last.
  */
-export function likelyHolders(key: string, holders: readonly Holder[], count: number): Holder[] {
+export function rankLikelyHolders(key: string, holders: readonly Holder[], count: number): Holder[] {
   return holders
-    .filter(canReach)
+    .filter(isHolderReachable)
     .map((holder) => ({ holder, score: holder.kind === 'repository' ? 0 : score(key, holder) }))
     .sort((a, b) => b.score - a.score)
     .slice(0, count)
@@ -70,15 +70,20 @@ export function likelyHolders(key: string, holders: readonly Holder[], count: nu
 }
 
 /** Chooses up to `count` serving nodes of this node's institution for a key, by rendezvous hashing. */
-export function siblingsFor(key: string, own: string | undefined, holders: readonly Holder[], count: number): Holder[] {
+export function chooseSameInstitutionHolders(
+  key: string,
+  own: string | undefined,
+  holders: readonly Holder[],
+  count: number,
+): Holder[] {
   const siblings = holders.filter(({ kind, domain, serving }) => kind === 'node' && domain === own && serving);
-  return likelyHolders(key, siblings, count);
+  return rankLikelyHolders(key, siblings, count);
 }
 
 function getRejectionReason(request: PlacementRequest, candidate: Holder): string | undefined {
-  const reason = whyNoHolder(candidate, request.ownDomain);
+  const reason = getHolderExclusionReason(candidate, request.ownDomain);
   if (reason) return reason;
-  if (!canReach(candidate)) return 'not connected';
+  if (!isHolderReachable(candidate)) return 'not connected';
   if (candidate.freeBytes < request.sizeBytes) return 'not enough free space';
   if (candidate.kind === 'repository' || request.owners?.includes(candidate.domain)) return undefined;
   if (request.maySendTo !== null && !request.maySendTo.includes(candidate.domain))

@@ -6,13 +6,13 @@
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
-import type { BlobLane, Holder, Pacer } from './holders.js';
+import type { BlobTransferChannel, Holder, TransferRateLimiter } from './holders.js';
 import type { Ledger } from './ledger.js';
 import { type PushLimits, PushQueue } from './push-queue.js';
 
@@ -37,14 +37,14 @@ const BUSY_MS = 2000;
 /** Minimum size of a push that is used to measure the transfer rate. Smaller ones mostly measure latency. */
 const MEASURED_BYTES_MIN = 2 ** 20;
 
-export interface PushesDeps {
-  lane: Pick<BlobLane, 'send'>;
+export interface BlobPushSchedulerDeps {
+  lane: Pick<BlobTransferChannel, 'send'>;
   ledger: Pick<Ledger, 'confirmBlobs'>;
   clock: Clock;
   random: Random;
   logger: Logger;
-  background: Background;
-  pacer: () => Pacer | undefined;
+  background: BackgroundTasks;
+  pacer: () => TransferRateLimiter | undefined;
   /**
    * Filters out the blobs that need no push any more, because another holder confirmed them or they were quarantined.
    */
@@ -54,7 +54,7 @@ export interface PushesDeps {
   onEnded: (blobs: readonly BlobId[]) => void;
 }
 
-export class Pushes {
+export class BlobPushScheduler {
   /** The bytes that holders have confirmed and the number of failed pushes, since startup. */
   readonly sent = { bytes: 0, failures: 0 };
   private readonly queues = new Map<string, PushQueue>();
@@ -68,7 +68,7 @@ export class Pushes {
   private readonly measured = { bytes: 0, ms: 0, untilMs: 0 };
 
   constructor(
-    private readonly deps: PushesDeps,
+    private readonly deps: BlobPushSchedulerDeps,
     private readonly options: { pushDeadlineMs: number },
   ) {}
 

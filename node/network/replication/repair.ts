@@ -1,9 +1,9 @@
 /**
- * Classifies a holder's absence, and decides which copies a blob needs (docs/decisions/031-repair.md).
+ * Classifies a holder's absence, and decides which copies a blob needs (docs/design/decisions/031-repair.md).
  * online → away (announced, with a return time) → online, or missing once that time has passed
  * online → missing (copies do not count) → online, or gone after the grace period (copies are replaced) → online
  */
-import { type Holder, type HolderAbsence, whyNoHolder } from './holders.js';
+import { getHolderExclusionReason, type Holder, type HolderAbsence } from './holders.js';
 
 /**
  * How long a holder must be silent before it counts as missing. Longer for the repository, which cannot announce a
@@ -11,12 +11,16 @@ import { type Holder, type HolderAbsence, whyNoHolder } from './holders.js';
  */
 const NOTICE_MS = { node: 10_000, repository: 60_000 };
 
-export function absenceAfter(silentMs: number, kind: Holder['kind'], graceMs: number): HolderAbsence | undefined {
+export function classifyHolderAbsence(
+  silentMs: number,
+  kind: Holder['kind'],
+  graceMs: number,
+): HolderAbsence | undefined {
   if (silentMs < NOTICE_MS[kind]) return undefined;
   return silentMs < graceMs ? 'missing' : 'gone';
 }
 
-export interface Confirmed {
+export interface ConfirmedBlobHolders {
   peers: readonly string[];
   /**
    * Whether the blob has lost a copy that `peers` does not list: a confirmation was invalidated, or its former home was
@@ -25,7 +29,7 @@ export interface Confirmed {
   hasLostCopy?: boolean | undefined;
 }
 
-export interface Situation {
+export interface ReplicationContext {
   /** Every member that is not revoked, by PeerId. */
   holders: ReadonlyMap<string, Holder>;
   ownDomain: string | undefined;
@@ -36,7 +40,7 @@ export interface Situation {
   isLeaving: boolean;
 }
 
-export interface Need {
+export interface BlobReplicationNeed {
   /** The kind of copy that the blob needs. `awaited` means that it lacks only copies on holders that may return. */
   is: 'nothing' | 'awaited' | 'first' | 'further' | 'repair';
   /** The failure domains that have a valid copy. `wanted` is the target number after the next pushes. */
@@ -44,7 +48,10 @@ export interface Need {
   wanted: number;
 }
 
-export function needOf({ peers, hasLostCopy = false }: Confirmed, context: Situation): Need {
+export function getBlobReplicationNeed(
+  { peers, hasLostCopy = false }: ConfirmedBlobHolders,
+  context: ReplicationContext,
+): BlobReplicationNeed {
   const { holders, ownDomain, copies, isLeaving } = context;
   const have = new Set<string>();
   const expected = new Set<string>();
@@ -52,7 +59,7 @@ export function needOf({ peers, hasLostCopy = false }: Confirmed, context: Situa
   for (const peer of peers) {
     const holder = holders.get(peer);
     if (holder === undefined || holder.absence === 'gone') isLoss = true;
-    else if (whyNoHolder({ ...holder, absence: undefined }, ownDomain) === undefined) {
+    else if (getHolderExclusionReason({ ...holder, absence: undefined }, ownDomain) === undefined) {
       expected.add(holder.domain);
       if (holder.absence !== 'missing') have.add(holder.domain);
     }
@@ -65,6 +72,6 @@ export function needOf({ peers, hasLostCopy = false }: Confirmed, context: Situa
   return { is: isRepair ? 'repair' : 'further', have, wanted };
 }
 
-export function isToCopy({ is }: Need): boolean {
+export function needsMoreCopiesNow({ is }: BlobReplicationNeed): boolean {
   return is !== 'nothing' && is !== 'awaited';
 }

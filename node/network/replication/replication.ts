@@ -3,22 +3,22 @@
  * is accepted, safe or at risk, and watches the log to add newly referenced blobs to the ledger.
  */
 
-import { blobsNamedBy } from '../../../protocol/account/entries.js';
-import type { NamedBlob } from '../../../protocol/account/kind.js';
+import { getReferencedBlobs } from '../../../protocol/account/entries.js';
+import type { ReferencedBlob } from '../../../protocol/account/kind.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { contentOf } from '../../../protocol/account/records.js';
+import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
-import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { DomainOf } from './holder-sets.js';
-import { type Holders, holderOf, servingDomains, siblingDomains } from './holders.js';
-import { type DurabilityCount, domainsOf, type Ledger } from './ledger.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { FailureDomainLookup } from './holder-sets.js';
+import { createLocalOnlyDomainLookup, createServingDomainLookup, findHolder, type HolderList } from './holders.js';
+import { type DurabilityCount, getConfirmedFailureDomains, type Ledger } from './ledger.js';
 
-export { blobsNamedBy };
+export { getReferencedBlobs };
 
 export interface DatasetDurability {
   /** The dataset's durability. `safe` means that `copies` other holders have both its content and its log entries. */
@@ -44,9 +44,9 @@ const BLOBS_PER_TRACK = 5000;
 /** Delay before retrying to track blobs after a failure, which is usually a full disk. */
 const RETRY_MS = 2000;
 
-export class Replication implements Part {
-  private readonly background: Background;
-  private readonly wakeup: Wakeup;
+export class DurabilityTracker implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
   /** The last position of each of this node's journals, by writer. Updated before the write's response is sent. */
   private readonly ownLast = new Map<string, number>();
   private last: { status: ReplicationStatus; atMs: number } | undefined;
@@ -55,15 +55,15 @@ export class Replication implements Part {
     private readonly deps: {
       log: AccountLog;
       ledger: Ledger;
-      holders: Holders;
+      holders: HolderList;
       blobs: { size(blob: BlobId): number | undefined };
       clock: Clock;
       logger: Logger;
       paused: () => boolean;
       placement?: Pick<PlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
       /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
-      foreignAtRisk: (copies: number, domainOf: DomainOf) => number;
-      isForeignSafe: (account: string, copies: number, domainOf: DomainOf) => boolean;
+      foreignAtRisk: (copies: number, domainOf: FailureDomainLookup) => number;
+      isForeignSafe: (account: string, copies: number, domainOf: FailureDomainLookup) => boolean;
       /**
        * Counts the data that only this node has and no entry refers to yet: accepted uploads, and undelivered job
        * results.
@@ -72,8 +72,8 @@ export class Replication implements Part {
     },
     private readonly options: { copies: number },
   ) {
-    this.background = new Background({ log: deps.logger });
-    this.wakeup = new Wakeup(deps.clock);
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -114,7 +114,7 @@ export class Replication implements Part {
    * Adds the blobs of an adopted or merged account to the ledger, and yields the newly tracked ones, whose holders are
    * not known yet. Works in batches, because an account in use may have half a million records.
    */
-  async *adopt(needed: Iterable<NamedBlob>, isHomeLost = false): AsyncGenerator<BlobId[], void, undefined> {
+  async *adopt(needed: Iterable<ReferencedBlob>, isHomeLost = false): AsyncGenerator<BlobId[], void, undefined> {
     let batch = new Map<BlobId, number>();
     let scanned = 0;
     const track = () => {
@@ -125,7 +125,7 @@ export class Replication implements Part {
       // A job log may have the same content as a file, and only files have their size in the entry.
       if (size !== undefined || !batch.has(blob)) batch.set(blob, size ?? this.sizeOf(blob));
       scanned += 1;
-      if (scanned % BLOBS_PER_TURN === 0) await nextTurn();
+      if (scanned % BLOBS_PER_TURN === 0) await yieldToEventLoop();
       if (batch.size < BLOBS_PER_TRACK) continue;
       yield await track();
       batch = new Map();
@@ -158,7 +158,7 @@ export class Replication implements Part {
 
   /** Counts the changes and files that exist only on this node. Cheap enough to poll. */
   onlyHere(): { changes: number; objects: number; bytes: number } {
-    const domainOf = servingDomains(this.deps.holders);
+    const domainOf = createServingDomainLookup(this.deps.holders);
     const { blobs, bytes } = this.deps.ledger.count(1, this.blobDomains()).atRisk;
     return { changes: this.logAtRisk(1, domainOf), objects: blobs, bytes };
   }
@@ -167,19 +167,19 @@ export class Replication implements Part {
    * Returns the failure domain lookup for blobs. It includes nodes of this institution, which confirm only local-only
    * files (placement/local-files.ts).
    */
-  private blobDomains(): DomainOf {
+  private blobDomains(): FailureDomainLookup {
     const { holders, placement } = this.deps;
-    const [outside, inside] = [servingDomains(holders), siblingDomains(holders)];
+    const [outside, inside] = [createServingDomainLookup(holders), createLocalOnlyDomainLookup(holders)];
     return placement?.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
   }
 
   private countFor(copies: number): DurabilityCount & { logAtRisk: number } {
     const { ledger, holders } = this.deps;
-    const domainOf = servingDomains(holders);
+    const domainOf = createServingDomainLookup(holders);
     return { ...ledger.count(copies, this.blobDomains()), logAtRisk: this.logAtRisk(copies, domainOf) };
   }
 
-  private logAtRisk(copies: number, domainOf: DomainOf): number {
+  private logAtRisk(copies: number, domainOf: FailureDomainLookup): number {
     const { ledger, foreignAtRisk } = this.deps;
     let logAtRisk = foreignAtRisk(copies, domainOf);
     for (const [writer, last] of this.ownLast) {
@@ -195,23 +195,23 @@ export class Replication implements Part {
    * has no copies and is never safe.
    */
   async durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability> {
-    const content = contentOf(view, dataset);
+    const content = getDatasetContent(view, dataset);
     const copies = this.options.copies;
     if (content === undefined) return { state: 'accepted', holders: [], copies };
-    const domainOf = servingDomains(this.deps.holders);
+    const domainOf = createServingDomainLookup(this.deps.holders);
     const found = await this.deps.ledger.find(content.files.map(({ blob }) => blob));
     let common: Map<string, number> | undefined;
     let safe = content.linked === undefined;
     for (const { blob } of content.files) {
       const tracked = found.get(blob);
       const confirmed = new Map((tracked?.confirmations ?? []).map(({ peer, at }) => [peer, at]));
-      if (tracked === undefined || domainsOf(tracked, this.blobDomains()).size < copies) safe = false;
+      if (tracked === undefined || getConfirmedFailureDomains(tracked, this.blobDomains()).size < copies) safe = false;
       common = common === undefined ? confirmed : new Map([...common].filter(([peer]) => confirmed.has(peer)));
     }
     if (content.linked) common?.clear();
     const holders = [...(common ?? [])].map(([peer, confirmedAt]) => ({
       peer,
-      name: holderOf(this.deps.holders, peer)?.domain ?? peer,
+      name: findHolder(this.deps.holders, peer)?.domain ?? peer,
       confirmedAt,
     }));
     safe &&= this.isLogSafe(view.account, dataset.applied, domainOf);
@@ -222,7 +222,7 @@ export class Replication implements Part {
    * Whether enough holders have all of the account's entries up to the time `applied`. An item also needs the older
    * entries of its account and history.
    */
-  private isLogSafe(account: string, applied: number, domainOf: DomainOf): boolean {
+  private isLogSafe(account: string, applied: number, domainOf: FailureDomainLookup): boolean {
     const { log, ledger, isForeignSafe } = this.deps;
     const { copies } = this.options;
     if (!isForeignSafe(account, copies, domainOf)) return false;
@@ -249,7 +249,8 @@ export class Replication implements Part {
         for (const { key, seq } of items) {
           const entry = await this.deps.log.entry(key, seq);
           if (entry !== undefined)
-            for (const ref of blobsNamedBy(entry)) named.push({ ...ref, size: ref.size ?? this.sizeOf(ref.blob) });
+            for (const ref of getReferencedBlobs(entry))
+              named.push({ ...ref, size: ref.size ?? this.sizeOf(ref.blob) });
         }
         position = items[items.length - 1]?.position ?? last;
         await this.deps.ledger.track(named, { writer, position });

@@ -2,11 +2,11 @@
  * Invalidates the confirmations of holders that were restored from a backup, so that their copies are replaced. A
  * restored holder has a new store id, which the coordinator announces to all members.
  */
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Ledger } from './ledger.js';
 
-export interface RestoredHoldersDeps {
+export interface RestoredHolderDetectorDeps {
   holders: {
     statuses(): readonly { peerId: string; storeId?: string | undefined }[];
     onChange(listener: () => void): () => void;
@@ -15,14 +15,14 @@ export interface RestoredHoldersDeps {
   log: Logger;
 }
 
-export class RestoredHolders implements Part {
-  private readonly background: Background;
+export class RestoredHolderDetector implements LifecycleService {
+  private readonly background: BackgroundTasks;
   private release: (() => void) | undefined;
   private isChecking = false;
   private isDue = false;
 
-  constructor(private readonly deps: RestoredHoldersDeps) {
-    this.background = new Background({ log: deps.log });
+  constructor(private readonly deps: RestoredHolderDetectorDeps) {
+    this.background = new BackgroundTasks({ log: deps.log });
   }
 
   async start(): Promise<void> {

@@ -1,15 +1,15 @@
 /**
  * Delays a response until a second holder has the log entries that its request wrote
- * (docs/decisions/074-second-holder.md). A request waits once, at its end, for all entries that this node wrote while
+ * (docs/design/decisions/074-second-holder.md). A request waits once, at its end, for all entries that this node wrote while
  * it ran. These may include entries of other requests, which are sent in the same push. Waiting in `append` instead
  * would cost a round trip per append and slow down job dispatch.
  * A small upload also waits for its job and its files, because its record is useless without them.
  */
-import { blobsNamedBy } from '../../../protocol/account/entries.js';
+import { getReferencedBlobs } from '../../../protocol/account/entries.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import type { AccountLog, Applied } from '../../../protocol/log/account-log.js';
+import type { AccountLog, EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { Ledger } from './ledger.js';
 
@@ -53,7 +53,7 @@ interface PendingUpload {
   isLate: boolean;
 }
 
-export interface Requester {
+export interface WriteConfirmationScope {
   account?: string | undefined;
   /**
    * Whether the request is a read. A read can write too, such as a user's first history, but only to the caller's
@@ -66,7 +66,7 @@ export interface Requester {
  * Returns whether a second holder has confirmed a write. Nodes of the same institution count only if no other holder
  * responds.
  */
-export function confirmationOf(
+export function getWriteConfirmationState(
   { writer, position }: Pick<Write, 'writer' | 'position'>,
   partners: readonly LogPartner[],
 ): 'confirmed' | 'pending' | 'no-holder' {
@@ -76,7 +76,7 @@ export function confirmationOf(
   return counted.some(({ isResponding }) => isResponding) ? 'pending' : 'no-holder';
 }
 
-export class SecondHolder implements Part {
+export class WriteConfirmationWaiter implements LifecycleService {
   private readonly changes = new Listeners();
   private readonly releases: (() => void)[] = [];
   private partners: LogPartners | undefined;
@@ -141,7 +141,7 @@ export class SecondHolder implements Part {
    * Waits for the writes since `mark`, and returns whether a second holder has them all. Never rejects. Returns
    * synchronously if nothing is pending, so that most reads are not delayed.
    */
-  wait(mark: number, { account, isRead = false }: Requester = {}): boolean | Promise<boolean> {
+  wait(mark: number, { account, isRead = false }: WriteConfirmationScope = {}): boolean | Promise<boolean> {
     const end = this.serial;
     const isAwaited = (write: Write) => {
       if (write.serial > end) return false;
@@ -178,7 +178,7 @@ export class SecondHolder implements Part {
     };
   }
 
-  private onApplied({ account, journal, entries }: Applied): void {
+  private onApplied({ account, journal, entries }: EntriesAppliedEvent): void {
     if (journal === undefined) return;
     this.add({ ...journal, account });
     const ended = new Set(entries.filter(({ type }) => type === 'job.outcome').map(({ payload }) => payload.id));
@@ -186,7 +186,7 @@ export class SecondHolder implements Part {
     for (const write of this.pending) {
       if (write.upload === undefined || !ended.has(write.upload.job)) continue;
       // The elements of an uploaded collection are further entries of the same commit.
-      const blobs = entries.flatMap(blobsNamedBy).map(({ blob }) => blob);
+      const blobs = entries.flatMap(getReferencedBlobs).map(({ blob }) => blob);
       write.upload.uncopied = new Set(blobs);
       Object.assign(write, journal);
       this.checkCopies(blobs);
@@ -225,7 +225,10 @@ export class SecondHolder implements Part {
 
   private staysPending(write: Write, partners: readonly LogPartner[]): boolean {
     const position = write.upload?.uncopied.size ? Number.POSITIVE_INFINITY : write.position;
-    const state = confirmationOf({ writer: write.writer, position }, this.permitted(write.account, partners));
+    const state = getWriteConfirmationState(
+      { writer: write.writer, position },
+      this.permitted(write.account, partners),
+    );
     if (state === 'confirmed') return false;
     const isRecent = this.deps.clock.monotonic() - write.atMs < PENDING_MS_MAX;
     if (state === 'pending' && isRecent && this.options.waitMs > 0) return true;

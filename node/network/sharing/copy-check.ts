@@ -4,36 +4,36 @@
  * respond, it merges the copies of the repository and the log partners, and freshness.ts decides whether the result is
  * current.
  */
-import type { Whereabouts, Whom } from '../../../protocol/calls/detour.js';
+import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
 import type { LogExtent } from '../../../protocol/calls/sharing.js';
-import type { Vector } from '../../../protocol/log/segment.js';
+import type { VersionVector } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { orAborted, waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Directory } from '../../accounts/directory.js';
-import { type HeldLog, hasNoGap, unclaimedAt } from '../failover/held-log.js';
-import { type Heard, lastHome } from '../failover/way.js';
-import type { LogCourier } from '../homes/gathering.js';
-import { canReach, type Holders, holderOf } from '../replication/holders.js';
-import { likelyHolders } from '../replication/placement.js';
-import { isCurrent } from './currency.js';
+import { type AccountSearchResult, findNewestHome } from '../failover/choose-route.js';
+import { findUnregisteredAccountNode, isAccountLogGapFree, type LocalLogReader } from '../failover/held-log.js';
+import type { AccountLogTransport } from '../homes/log-collector.js';
+import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
+import { rankLikelyHolders } from '../replication/placement.js';
+import { isLogCopyCurrent } from './freshness.js';
 
-export interface CopyCheckDeps {
+export interface LogFreshnessCheckerDeps {
   self: string;
   coordinator: string;
   registration: { readonly registered: boolean };
   directory: Pick<Directory, 'byId'>;
   /** Queries the members for an account's location. */
-  search(target: Whom, signal: AbortSignal): Promise<Heard>;
-  whereabouts(peer: string, target: Whom, signal: AbortSignal): Promise<Whereabouts>;
+  search(target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountSearchResult>;
+  whereabouts(peer: string, target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationResponse>;
   extent(account: string, signal: AbortSignal): Promise<LogExtent>;
   /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
-  courier: Pick<LogCourier, 'pull'>;
-  holders: Holders;
-  log: HeldLog;
+  courier: Pick<AccountLogTransport, 'pull'>;
+  holders: HolderList;
+  log: LocalLogReader;
   clock: Clock;
   logger: Logger;
 }
@@ -47,7 +47,7 @@ interface Sources {
 }
 
 /** How long to wait for one source of a log before also querying the next. */
-export const PATIENCE_MS = 1500;
+export const FALLBACK_QUERY_DELAY_MS = 1500;
 /** Time limit of one check. A long log takes several checks, each continuing where the previous one stopped. */
 const CHECK_MS = 8000;
 /**
@@ -55,11 +55,11 @@ const CHECK_MS = 8000;
  */
 const LIKELY_PARTNERS = 4;
 
-export class CopyCheck implements Part {
-  private readonly background: Background;
+export class LogFreshnessChecker implements LifecycleService {
+  private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: CopyCheckDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: LogFreshnessCheckerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   stop(): Promise<void> {
@@ -79,10 +79,10 @@ export class CopyCheck implements Part {
   private async checkSources(account: string, signal: AbortSignal): Promise<boolean> {
     const sources = await this.locate(account, signal);
     if (sources === undefined) return false;
-    const theirs = new Map<string, Vector>();
+    const theirs = new Map<string, VersionVector>();
     const pull = async (peer: string) => {
-      const holder = holderOf(this.deps.holders, peer);
-      if (holder === undefined || !canReach(holder)) return false;
+      const holder = findHolder(this.deps.holders, peer);
+      if (holder === undefined || !isHolderReachable(holder)) return false;
       const pulled = this.deps.courier.pull(peer, account, signal, (vector) => theirs.set(peer, vector));
       return (await this.attempt(pulled)) !== undefined;
     };
@@ -93,7 +93,7 @@ export class CopyCheck implements Part {
         return isConfirmed;
       },
     );
-    await waitAtMost(this.deps.clock, PATIENCE_MS, atWriters);
+    await waitAtMost(this.deps.clock, FALLBACK_QUERY_DELAY_MS, atWriters);
     if (isConfirmed) return true;
     const atHolders = this.checkHolders(account, sources, { pull, theirs }, signal);
     return Promise.race([atWriters.then((isYes) => isYes || atHolders), atHolders.then((isYes) => isYes || atWriters)]);
@@ -103,12 +103,12 @@ export class CopyCheck implements Part {
     const { registration, directory, search, log, clock } = this.deps;
     if (registration.registered) {
       const listed = await this.attempt(
-        within(clock, PATIENCE_MS, signal, (limit) => orAborted(directory.byId(account), limit)),
+        within(clock, FALLBACK_QUERY_DELAY_MS, signal, (limit) => raceWithAbortSignal(directory.byId(account), limit)),
       );
       if (listed !== undefined) return { home: listed.home, writers: [listed.home], holders: [] };
     }
     const { words } = await search({ account }, signal);
-    const home = lastHome(words)?.home ?? (await unclaimedAt(log, account));
+    const home = findNewestHome(words)?.home ?? (await findUnregisteredAccountNode(log, account));
     if (home === undefined) return undefined;
     const serving = words.filter(({ peer, role }) => role === 'stand-in' || (role === 'home' && peer === home));
     const writers = serving.length > 0 ? serving.map(({ peer }) => peer) : [home];
@@ -130,7 +130,7 @@ export class CopyCheck implements Part {
   private async checkHolders(
     account: string,
     { home, writers, holders }: Sources,
-    { pull, theirs }: { pull: Pull; theirs: ReadonlyMap<string, Vector> },
+    { pull, theirs }: { pull: Pull; theirs: ReadonlyMap<string, VersionVector> },
     signal: AbortSignal,
   ): Promise<boolean> {
     const { self, coordinator, registration, log, clock } = this.deps;
@@ -146,21 +146,21 @@ export class CopyCheck implements Part {
     const decide = async () => {
       const silent = (extent ? likely : [coordinator, ...likely]).filter((peer) => !theirs.has(peer)).length;
       const ours = await log.vector(account);
-      return isCurrent({ self, ours, theirs, extent, followers, silent }) && hasNoGap(log, account);
+      return isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }) && isAccountLogGapFree(log, account);
     };
-    await waitAtMost(clock, PATIENCE_MS, all);
+    await waitAtMost(clock, FALLBACK_QUERY_DELAY_MS, all);
     return (await decide()) || all.then(decide);
   }
 
   /** Returns the nodes that the home would prefer as log partners, whether or not they are online. */
   private likelyPartners(home: string): string[] {
     const { holders } = this.deps;
-    const institution = holderOf(holders, home)?.domain;
+    const institution = findHolder(holders, home)?.domain;
     const nodes = holders
       .list()
       .filter(({ kind, serving, domain }) => kind === 'node' && serving && domain !== institution);
     const asIfUp = nodes.map((node) => ({ ...node, reachable: true }));
-    return likelyHolders(home, asIfUp, LIKELY_PARTNERS).map(({ peer }) => peer);
+    return rankLikelyHolders(home, asIfUp, LIKELY_PARTNERS).map(({ peer }) => peer);
   }
 
   /** Resolves to undefined if the work fails. `stop` waits for the work. */

@@ -5,22 +5,22 @@
 
 import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { entityId } from '../../../protocol/calls/shapes.js';
-import type { OwnerQuestion } from '../../../protocol/calls/sharing.js';
+import type { SharedItemOwnerQuery } from '../../../protocol/calls/sharing.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
-import { nodeNumberOf } from '../../../protocol/wire/ids.js';
-import type { OtherHomesDeps } from '../homes/other-homes.js';
-import { canReach, contactsAmong, type Holders } from '../replication/holders.js';
-import { PATIENCE_MS } from './copy-check.js';
+import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
+import type { RemoteAccountReaderDeps } from '../homes/other-homes.js';
+import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../replication/holders.js';
+import { FALLBACK_QUERY_DELAY_MS } from './copy-check.js';
 
-type OwnerDirectory = OtherHomesDeps['directory'];
+type OwnerDirectory = RemoteAccountReaderDeps['directory'];
 
-export interface OwnerSearchDeps {
+export interface ItemOwnerSearchDeps {
   self: string;
   registration: { readonly registered: boolean };
   directory: OwnerDirectory;
-  ask(peer: string, query: OwnerQuestion, signal: AbortSignal): Promise<string[]>;
-  holders: Holders;
+  ask(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<string[]>;
+  holders: HolderList;
   followersOf(home: string): readonly string[] | undefined;
   /** Returns the PeerId of the member with the given node number. */
   member(node: number): string | undefined;
@@ -32,8 +32,8 @@ const EXTRA_PEERS_MAX = 16;
 /**
  * Looks up the owners of shared items. Each method throws `directory/away` if no peer that could know has responded.
  */
-export class OwnerSearch implements OwnerDirectory {
-  constructor(private readonly deps: OwnerSearchDeps) {}
+export class ItemOwnerSearch implements OwnerDirectory {
+  constructor(private readonly deps: ItemOwnerSearchDeps) {}
 
   byId(account: string): ReturnType<OwnerDirectory['byId']> {
     return this.deps.directory.byId(account);
@@ -45,7 +45,7 @@ export class OwnerSearch implements OwnerDirectory {
     const listed = await this.askDirectory(async () => ({ owner: await directory.ownerOf(id) }));
     if (listed?.owner !== undefined) return listed.owner;
     // Most ids contain the number of the node that created them.
-    const creator = member(nodeNumberOf(id));
+    const creator = member(getNodeNumberFromId(id));
     const informed = creator === undefined ? [] : [creator, ...(followersOf(creator) ?? [])];
     const responses = await this.askMembers({ of: 'item', id }, listed !== undefined, informed);
     const [owner] = [...responses.values()].flat();
@@ -63,7 +63,7 @@ export class OwnerSearch implements OwnerDirectory {
     return this.list({ of: 'published' }, () => this.deps.directory.published());
   }
 
-  private async list(query: OwnerQuestion, atDirectory: () => Promise<string[]>): Promise<string[]> {
+  private async list(query: SharedItemOwnerQuery, atDirectory: () => Promise<string[]>): Promise<string[]> {
     const listed = await this.askDirectory(atDirectory);
     const responses = await this.askMembers(query, listed !== undefined);
     if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw directoryErrors('away');
@@ -76,28 +76,30 @@ export class OwnerSearch implements OwnerDirectory {
 
   private async askDirectory<T>(query: () => Promise<T>): Promise<T | undefined> {
     if (!this.deps.registration.registered) return undefined;
-    return this.withShortTimeout((limit) => orAborted(query(), limit));
+    return this.withShortTimeout((limit) => raceWithAbortSignal(query(), limit));
   }
 
   /** Sends an owner query to the relevant members, and returns their responses by peer. */
-  private async askMembers(query: OwnerQuestion, hasDirectoryAnswered: boolean, also: string[] = []) {
+  private async askMembers(query: SharedItemOwnerQuery, hasDirectoryAnswered: boolean, also: string[] = []) {
     const { holders, ask, followersOf } = this.deps;
     const nodes = holders.list().filter(({ kind }) => kind === 'node');
     // The repository lacks local-only accounts, and may have missed the last changes of a node that is now down.
     const siblings = nodes.filter(({ domain }) => domain === holders.domain).map(({ peer }) => peer);
-    const forAbsent = nodes.flatMap((node) => (node.serving && !canReach(node) ? (followersOf(node.peer) ?? []) : []));
+    const forAbsent = nodes.flatMap((node) =>
+      node.serving && !isHolderReachable(node) ? (followersOf(node.peer) ?? []) : [],
+    );
     const beside = [...new Set([...also, ...siblings, ...forAbsent])].slice(0, EXTRA_PEERS_MAX);
-    const wanted = new Set(hasDirectoryAnswered ? beside : [...beside, ...contactsAmong(nodes)]);
+    const wanted = new Set(hasDirectoryAnswered ? beside : [...beside, ...listConnectedNodeIds(nodes)]);
     const responses = new Map<string, string[]>();
     const askOne = async ({ peer }: { peer: string }) => {
       const owners = await this.withShortTimeout((limit) => ask(peer, query, limit));
       if (owners !== undefined) responses.set(peer, owners);
     };
-    await Promise.all(nodes.filter((node) => wanted.has(node.peer) && canReach(node)).map(askOne));
+    await Promise.all(nodes.filter((node) => wanted.has(node.peer) && isHolderReachable(node)).map(askOne));
     return responses;
   }
 
   private withShortTimeout<T>(query: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {
-    return within(this.deps.clock, 2 * PATIENCE_MS, undefined, query).catch(() => undefined);
+    return within(this.deps.clock, 2 * FALLBACK_QUERY_DELAY_MS, undefined, query).catch(() => undefined);
   }
 }

@@ -24,7 +24,7 @@ export interface PackagePin {
 }
 
 /** Which part of a package to install, and which files it must contain. */
-export interface PackageShape {
+export interface PackageLayout {
   /** The package's folder to install, under the same name. */
   kept: string;
   /** Whether to install the whole package, into the folder named by `kept`. */
@@ -85,7 +85,7 @@ async function makeWorkFolder(parent: string): Promise<string> {
  * Runs `work` with a time limit.
  * @throws `too-slow`, or the errors of `work`
  */
-export async function timed<T>(
+export async function withDownloadDeadline<T>(
   limitMs: number,
   signal: AbortSignal | undefined,
   errors: PackageErrors,
@@ -125,12 +125,12 @@ export async function checkIntegrity(archive: string, pin: PackagePin, errors: P
  * Unpacks a verified archive in `work` and moves it to `folder`.
  * @throws `incomplete`, `unwritable`, `tar/unsafe`
  */
-export async function placePackage(
+export async function installPackageArchive(
   archive: string,
   folder: string,
   work: string,
   pin: PackagePin,
-  shape: PackageShape,
+  shape: PackageLayout,
   options: UnpackOptions = {},
 ): Promise<void> {
   const built = await mkdtemp(join(work, 'built-'));
@@ -144,7 +144,7 @@ async function unpack(
   archive: string,
   target: string,
   pin: PackagePin,
-  shape: PackageShape,
+  shape: PackageLayout,
   options: UnpackOptions,
 ): Promise<void> {
   const contentFolder = join(target, shape.kept);
@@ -174,7 +174,7 @@ async function unpack(
   } finally {
     await handle.close();
   }
-  const reason = await lacking(target, shape, pin);
+  const reason = await findPackageProblem(target, shape, pin);
   if (reason !== undefined) throw shape.errors('incomplete', { folder: target, reason });
 }
 
@@ -183,7 +183,7 @@ async function putInPlace(
   folder: string,
   work: string,
   pin: PackagePin,
-  shape: PackageShape,
+  shape: PackageLayout,
 ): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -194,7 +194,7 @@ async function putInPlace(
       if ((code !== 'ENOTEMPTY' && code !== 'EEXIST') || attempt === REPLACE_ATTEMPTS_MAX) throw error;
       // Accept another process's complete copy. Move a damaged one aside, as `rename` cannot replace a non-empty
       // folder.
-      if ((await lacking(folder, shape, pin)) === undefined) return;
+      if ((await findPackageProblem(folder, shape, pin)) === undefined) return;
       await rename(folder, await mkdtemp(join(work, 'damaged-'))).catch((gone: { code?: string }) => {
         if (gone.code !== 'ENOENT') throw gone;
       });
@@ -203,9 +203,9 @@ async function putInPlace(
 }
 
 /** Describes why an installed package is incomplete, or returns undefined. Without a `pin`, any version is accepted. */
-export async function lacking(
+export async function findPackageProblem(
   folder: string,
-  shape: Pick<PackageShape, 'kept' | 'needed'>,
+  shape: Pick<PackageLayout, 'kept' | 'needed'>,
   pin?: PackagePin,
 ): Promise<string | undefined> {
   const contentFolder = join(folder, shape.kept);

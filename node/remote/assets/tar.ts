@@ -3,7 +3,13 @@
  * archive, and extended headers that change a path or size, none of which occur in genuine packages.
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { BLOCK_BYTES, ByteReader, decodeHeader, paddedSize, type TarHeader } from '../../formats/archives/tar.js';
+import {
+  ByteReader,
+  decodeHeader,
+  roundUpToTarBlock,
+  TAR_BLOCK_BYTES,
+  type TarHeader,
+} from '../../formats/archives/tar.js';
 
 const tarErrors = defineErrors('tar', {
   unsafe: {
@@ -39,7 +45,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLim
   let files = 0;
   let total = 0;
   for (;;) {
-    const header = checkHeader(await take(BLOCK_BYTES));
+    const header = checkHeader(await take(TAR_BLOCK_BYTES));
     if (header === undefined) return;
     const { path, size, typeflag: type } = header;
     files += 1;
@@ -47,7 +53,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLim
     if (files > limits.filesMax) throw refuse(`it has more than ${limits.filesMax} entries`);
     if (size > limits.fileBytesMax) throw refuse(`an entry is too large (${size} bytes)`);
     if (total > limits.totalBytesMax) throw refuse(`it unpacks to more than ${limits.totalBytesMax} bytes`);
-    const bytes = (await take(paddedSize(size))).subarray(0, size);
+    const bytes = (await take(roundUpToTarBlock(size))).subarray(0, size);
     if (type === '0') {
       yield { path: safePath(path), bytes };
     } else if (type === 'x' || type === 'g') {

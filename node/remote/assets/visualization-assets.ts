@@ -7,7 +7,14 @@ import { join } from 'node:path';
 import { defineErrors, isDomainError } from '../../../protocol/runtime/errors.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { npmPack } from './npm-pack.js';
-import { checkIntegrity, lacking, type PackagePin, placePackage, timed, withWorkFolder } from './pinned-package.js';
+import {
+  checkIntegrity,
+  findPackageProblem,
+  installPackageArchive,
+  type PackagePin,
+  withDownloadDeadline,
+  withWorkFolder,
+} from './pinned-package.js';
 
 export const visualizationErrors = defineErrors('visualizations', {
   'no-npm': {
@@ -114,7 +121,7 @@ export function folderOfVisualization(folder: string, { id, version }: Visualiza
 }
 
 export async function hasVisualization(folder: string, pin: VisualizationPin): Promise<boolean> {
-  return (await lacking(folderOfVisualization(folder, pin), shapeOf(pin), pin)) === undefined;
+  return (await findPackageProblem(folderOfVisualization(folder, pin), shapeOf(pin), pin)) === undefined;
 }
 
 /**
@@ -160,11 +167,13 @@ async function fetchOneByOne(
 async function fetchTogether(pins: readonly VisualizationPin[], options: FetchVisualizationsOptions): Promise<void> {
   const { folder, signal, deadlineMs = DEADLINE_MS, pack = packWithNpm } = options;
   await withWorkFolder(join(folder, 'new'), visualizationErrors, async (work) => {
-    const archives = await timed(deadlineMs, signal, visualizationErrors, (deadline) => pack(pins, work, deadline));
+    const archives = await withDownloadDeadline(deadlineMs, signal, visualizationErrors, (deadline) =>
+      pack(pins, work, deadline),
+    );
     for (const [index, pin] of pins.entries()) {
       const archive = archives[index] ?? '';
       await checkIntegrity(archive, pin, visualizationErrors);
-      await placePackage(archive, folderOfVisualization(folder, pin), work, pin, shapeOf(pin), { signal });
+      await installPackageArchive(archive, folderOfVisualization(folder, pin), work, pin, shapeOf(pin), { signal });
     }
   });
 }

@@ -3,22 +3,22 @@
  * Cheetah: dots also look up dictionary keys, functions are auto-called, and only a dot may follow a call.
  */
 import type { ParseContext } from './context.js';
-import { limitFault, syntaxFault, unsupported } from './errors.js';
+import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { Lexer, type Token } from './lexer.js';
-import type { FieldRange } from './literals.js';
+import type { FStringFieldRange } from './literals.js';
 import { OPERATOR_METHODS } from './operator-methods.js';
-import type { Argument, Clause, Expression, FormatField } from './syntax.js';
-import type { Value } from './values.js';
+import type { Argument, ComprehensionClause, Expression, FormatField } from './syntax.js';
+import type { PyValue } from './values.js';
 
 /** The methods of the expression parser that the atom parser calls back into. */
-export interface AtomHost {
+export interface AtomParserHost {
   readonly lexer: Lexer;
   readonly context: ParseContext;
   expression(): Expression;
   starred(): Expression;
   tupleFrom(first: Expression): Expression;
   parse(): Expression;
-  clauses(): Clause[];
+  clauses(): ComprehensionClause[];
   /** Creates a parser for another range of the same template. */
   over(lexer: Lexer): { parse(): Expression };
 }
@@ -31,18 +31,18 @@ const KEYWORDS: ReadonlySet<string> = new Set([
   ...['from', 'global', 'if', 'import', 'in', 'is', 'lambda', 'not', 'or', 'pass', 'raise', 'return', 'try', 'while'],
   ...['with', 'yield', 'async', 'await', 'nonlocal'],
 ]);
-const CONSTANTS: ReadonlyMap<string, Value> = new Map<string, Value>([
+const CONSTANTS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
   ['None', null],
   ['True', true],
   ['False', false],
 ]);
 
-export class Atoms {
+export class AtomParser {
   /** Offset of a name that has an implicit `$`: the first name in `${…}`. */
   dollarAt = -1;
   private plain = false;
 
-  constructor(private readonly host: AtomHost) {}
+  constructor(private readonly host: AtomParserHost) {}
 
   private get lexer(): Lexer {
     return this.host.lexer;
@@ -69,8 +69,8 @@ export class Atoms {
       if (!token.dollar && KEYWORDS.has(token.name)) {
         const known = ['yield', 'await', 'async'].includes(token.name);
         throw known
-          ? unsupported(`'${token.name}'`, token.start)
-          : syntaxFault(`unexpected '${token.name}'`, token.start);
+          ? unsupportedConstructError(`'${token.name}'`, token.start)
+          : templateSyntaxError(`unexpected '${token.name}'`, token.start);
       }
       this.lexer.take();
       const constant = CONSTANTS.get(token.name);
@@ -85,7 +85,7 @@ export class Atoms {
       if (token.text === '{') return this.dictOrSet();
       if (token.text === '`' && this.host.context.python === 2) return this.backticks();
     }
-    throw syntaxFault(`expected a value, found ${this.lexer.found()}`, token.start);
+    throw templateSyntaxError(`expected a value, found ${this.lexer.found()}`, token.start);
   }
 
   /** Parses Python postfix operators (`.name`, `(…)`, `[…]`), which may be separated by spaces. */
@@ -115,7 +115,7 @@ export class Atoms {
 
   /** Parses `$name` and the attributes, calls and indexes that follow it without a space. */
   chain(token: Token): Expression {
-    if (token.kind !== 'name') throw syntaxFault('expected a name', token.start);
+    if (token.kind !== 'name') throw templateSyntaxError('expected a name', token.start);
     const { source, limit } = this.lexer;
     const { search } = this.host.context;
     const called = source[token.end] === '(' && token.end < limit;
@@ -155,7 +155,7 @@ export class Atoms {
       if (count > CHAIN_MAX) throw tooLong(this.lexer.position);
       if (next() === '[') value = this.index(value);
       else if (next() === '(') value = this.call(value);
-      else if (next() === '{') throw syntaxFault("unexpected '{' after an index", this.lexer.position);
+      else if (next() === '{') throw templateSyntaxError("unexpected '{' after an index", this.lexer.position);
       else return value;
     }
   }
@@ -165,7 +165,8 @@ export class Atoms {
     const token = this.lexer.expect(open, '');
     this.lexer.enter();
     const result = work();
-    if (this.lexer.peek().kind === 'end') throw syntaxFault(`'${open}' has no matching '${close}'`, token.start);
+    if (this.lexer.peek().kind === 'end')
+      throw templateSyntaxError(`'${open}' has no matching '${close}'`, token.start);
     this.lexer.expect(close, `for the '${open}'`);
     this.lexer.leave();
     return result;
@@ -206,7 +207,7 @@ export class Atoms {
       };
     }
     if (before.some(({ name }) => name !== undefined)) {
-      throw syntaxFault('positional argument follows keyword argument', value.at);
+      throw templateSyntaxError('positional argument follows keyword argument', value.at);
     }
     return { value };
   }
@@ -216,7 +217,7 @@ export class Atoms {
     return this.bracketed('[', (): Expression => {
       const first = this.lexer.isOperator(':') ? undefined : this.host.starred();
       if (!this.lexer.isOperator(':')) {
-        if (!first) throw syntaxFault('an empty index', at);
+        if (!first) throw templateSyntaxError('an empty index', at);
         return { kind: 'index', object, index: this.host.tupleFrom(first), at };
       }
       const bounds: (Expression | undefined)[] = [first];
@@ -323,19 +324,19 @@ export class Atoms {
     return { kind: 'literal', value: parts.join(''), at };
   }
 
-  private field(part: string | FieldRange): string | FormatField {
+  private field(part: string | FStringFieldRange): string | FormatField {
     if (typeof part === 'string') return part;
     const lexer = new Lexer(this.lexer.source, part.start, part.end, this.lexer.python);
     lexer.enter();
     const value = this.host.over(lexer).parse();
     const rest = lexer.peek();
-    if (rest.kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()} in an f-string`, rest.start);
+    if (rest.kind !== 'end') throw templateSyntaxError(`unexpected ${lexer.found()} in an f-string`, rest.start);
     return { value, conversion: part.conversion, spec: part.spec.map((inner) => this.field(inner)) };
   }
 }
 
 function tooLong(at: number): Error {
-  const fault = limitFault(`more than ${CHAIN_MAX} attributes, calls and indexes in a row`);
+  const fault = interpreterLimitError(`more than ${CHAIN_MAX} attributes, calls and indexes in a row`);
   fault.offset = at;
   return fault;
 }
@@ -346,6 +347,6 @@ const SAFE_DUNDERS = new Set(['__name__', '__index__', '__current_case__']);
 /** Rejects dunder attributes, which expose interpreter internals in Python, except for a few safe ones. */
 function checkAttributeName(name: string, at: number): string {
   if (/^__.*__$/.test(name) && !SAFE_DUNDERS.has(name) && !OPERATOR_METHODS.has(name))
-    throw unsupported(`the attribute '${name}'`, at);
+    throw unsupportedConstructError(`the attribute '${name}'`, at);
   return name;
 }

@@ -2,8 +2,8 @@
  * Builds a template's syntax tree without recursion, tracking the open blocks and the pending text. Statements are
  * nested by the rules that Cheetah uses to indent its generated Python.
  */
-import { limitFault, syntaxFault } from './errors.js';
-import type { Definition, Expression, Handler, TemplateNode } from './syntax.js';
+import { interpreterLimitError, templateSyntaxError } from './errors.js';
+import type { ExceptClause, Expression, FunctionDefinition, TemplateNode } from './syntax.js';
 
 const DEPTH_MAX = 100;
 
@@ -22,8 +22,8 @@ interface Block {
   ended: boolean;
 }
 
-export class Blocks {
-  readonly definitions: Definition[] = [];
+export class TemplateTreeBuilder {
+  readonly definitions: FunctionDefinition[] = [];
   private readonly root: TemplateNode[] = [];
   private readonly stack: Block[] = [];
   private pending: string[] = [];
@@ -71,7 +71,7 @@ export class Blocks {
   }
 
   /** Opens a `#def`. A top-level one is hoisted; a nested one becomes a statement of the enclosing function. */
-  openDefinition(definition: Definition): void {
+  openDefinition(definition: FunctionDefinition): void {
     const { at, body } = definition;
     if (this.definitionDepth > 0) {
       this.open('def', { kind: 'def', definition, at }, body);
@@ -84,7 +84,7 @@ export class Blocks {
 
   private enter(block: Block): void {
     if (this.stack.length >= DEPTH_MAX) {
-      const fault = limitFault(`more than ${DEPTH_MAX} nested directives`);
+      const fault = interpreterLimitError(`more than ${DEPTH_MAX} nested directives`);
       fault.offset = block.at;
       throw fault;
     }
@@ -93,8 +93,8 @@ export class Blocks {
 
   close(name: string, at: number): void {
     const block = this.stack.at(-1);
-    if (!block) throw syntaxFault(`'#end ${name}' without a matching '#${name}'`, at);
-    if (block.name !== name) throw syntaxFault(`expected '#end ${block.name}', found '#end ${name}'`, at);
+    if (!block) throw templateSyntaxError(`'#end ${name}' without a matching '#${name}'`, at);
+    if (block.name !== name) throw templateSyntaxError(`expected '#end ${block.name}', found '#end ${name}'`, at);
     this.leave();
   }
 
@@ -112,13 +112,13 @@ export class Blocks {
     word: string,
     at: number,
     short: boolean,
-    details: { test?: Expression | undefined; handler?: Handler },
+    details: { test?: Expression | undefined; handler?: ExceptClause },
   ): void {
     this.commit();
     const block = short ? undefined : this.stack.at(-1);
     const node = short ? this.body.at(-1) : block?.node;
     const body = node && continuation(word, node, details, block?.ended ?? false);
-    if (!node || !body) throw syntaxFault(`'#${word}' without a matching opening directive`, at);
+    if (!node || !body) throw templateSyntaxError(`'#${word}' without a matching opening directive`, at);
     if (block) {
       block.body = body;
       block.ended ||= (word === 'else' && !details.test) || word === 'finally';
@@ -127,7 +127,7 @@ export class Blocks {
 
   finish(): TemplateNode[] {
     const block = this.stack.at(-1);
-    if (block) throw syntaxFault(`'#${block.name}' without '#end ${block.name}'`, block.at);
+    if (block) throw templateSyntaxError(`'#${block.name}' without '#end ${block.name}'`, block.at);
     this.commit();
     return this.root;
   }
@@ -137,7 +137,7 @@ export class Blocks {
 function continuation(
   word: string,
   node: TemplateNode,
-  { test, handler }: { test?: Expression | undefined; handler?: Handler },
+  { test, handler }: { test?: Expression | undefined; handler?: ExceptClause },
   ended: boolean,
 ): TemplateNode[] | undefined {
   if (node.kind === 'try') {

@@ -1,31 +1,40 @@
 /** Python's format mini-language, used by `"{}".format(x)`, `format(x, spec)` and f-strings. */
-import { fixedText } from './decimal.js';
+import { formatFloatFixed } from './decimal.js';
 import { PythonError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { bounded, floatSpec } from './percent.js';
-import { characterOf, repr, str } from './text.js';
-import { Float, type Meter, numeric, PyObject, plain, typeName, type Value, WEIGHT } from './values.js';
+import { checkFormatWidth, formatFloatByType } from './percent.js';
+import { charFromCodePoint, repr, str } from './text.js';
+import {
+  type EvaluationMeter,
+  Float,
+  MEMORY_WEIGHT,
+  PyObject,
+  type PyValue,
+  toJsNumber,
+  toPlainValue,
+  typeName,
+} from './values.js';
 
 /** How a field's `.name` and `[key]` are looked up. */
-export interface Lookup {
-  attribute(value: Value, name: string): Value;
-  item(value: Value, key: Value): Value;
+export interface FormatFieldLookup {
+  attribute(value: PyValue, name: string): PyValue;
+  item(value: PyValue, key: PyValue): PyValue;
 }
 
 const DEPTH_MAX = 2;
 
 export function formatBraces(
   template: string,
-  args: readonly Value[],
-  named: ReadonlyMap<string, Value>,
-  lookup: Lookup,
-  meter: Meter,
+  args: readonly PyValue[],
+  named: ReadonlyMap<string, PyValue>,
+  lookup: FormatFieldLookup,
+  meter: EvaluationMeter,
 ): string {
   let counter = 0;
   let manual: boolean | undefined;
-  const field = (path: string): Value => {
+  const field = (path: string): PyValue => {
     const head = /^[^.[]*/.exec(path)?.[0] ?? '';
-    let value: Value | undefined;
+    let value: PyValue | undefined;
     if (head === '' || /^\d+$/.test(head)) {
       if (manual !== undefined && manual !== (head !== '')) {
         throw valueError(
@@ -73,9 +82,9 @@ export function formatBraces(
       const close = closing(text, at);
       const parts = /^([^!:]*)(?:!([^:]*))?(?::([\s\S]*))?$/.exec(text.slice(at + 1, close));
       if (!parts) throw valueError('invalid format field');
-      const value = converted(field(parts[1] ?? ''), parts[2], meter);
+      const value = applyFormatConversion(field(parts[1] ?? ''), parts[2], meter);
       out += formatValue(value, expand(parts[3] ?? '', depth + 1), meter);
-      meter.size(out.length, WEIGHT.character);
+      meter.size(out.length, MEMORY_WEIGHT.character);
       at = close + 1;
     }
     return out;
@@ -95,7 +104,7 @@ function closing(text: string, open: number): number {
 }
 
 /** Applies a format field's `!s`, `!r` or `!a` conversion. */
-export function converted(value: Value, how: string | undefined, meter: Meter): Value {
+export function applyFormatConversion(value: PyValue, how: string | undefined, meter: EvaluationMeter): PyValue {
   if (how === undefined) return value;
   if (how === 's') return str(value, meter.python);
   if (how === 'r' || how === 'a') return repr(value);
@@ -104,17 +113,17 @@ export function converted(value: Value, how: string | undefined, meter: Meter): 
 
 const SPEC = /^(?:([\s\S])?([<>=^]))?([-+ ])?(z)?(#)?(0)?(\d+)?([,_])?(?:\.(\d+))?([a-zA-Z%])?$/u;
 
-export function formatValue(given: Value, text: string, meter: Meter): string {
+export function formatValue(given: PyValue, text: string, meter: EvaluationMeter): string {
   if (text === '') return str(given, meter.python);
   if (given instanceof PyObject && given.format) return given.format(text, meter);
   const found = SPEC.exec(text);
-  const value = plain(given);
-  const number = numeric(value);
+  const value = toPlainValue(given);
+  const number = toJsNumber(value);
   if (!found) throw valueError(`Invalid format specifier '${text}'`);
   const [, fill, align, sign = '-', , alternate, zero, width, comma, precision, type] = found;
-  const wide = bounded(Number(width ?? 0));
-  const digits = precision === undefined ? undefined : bounded(Number(precision));
-  meter.size(wide, WEIGHT.character);
+  const wide = checkFormatWidth(Number(width ?? 0));
+  const digits = precision === undefined ? undefined : checkFormatWidth(Number(precision));
+  meter.size(wide, MEMORY_WEIGHT.character);
   if (number === undefined || (typeof value === 'boolean' && type === 's')) {
     if (typeof value !== 'string' && !(typeof value === 'boolean')) {
       throw typeError(`unsupported format string passed to ${typeName(value)}.__format__`);
@@ -143,7 +152,7 @@ export function formatValue(given: Value, text: string, meter: Meter): string {
   return padded(mark + prefix + rest, wide, filling, align ?? '>');
 }
 
-function unknown(type: string, value: Value): Error {
+function unknown(type: string, value: PyValue): Error {
   return valueError(`Unknown format code '${type}' for object of type '${typeName(value)}'`);
 }
 
@@ -151,7 +160,7 @@ function integerBody(
   number: number | bigint,
   type: string | undefined,
   alternate: boolean,
-  value: Value,
+  value: PyValue,
   precision: number | undefined,
 ): string {
   if (precision !== undefined) throw valueError('Precision not allowed in integer format specifier');
@@ -171,7 +180,7 @@ function integerBody(
     case 'b':
       return `${sign}${alternate ? '0b' : ''}${size.toString(2)}`;
     case 'c':
-      return characterOf(Number(number), '%c');
+      return charFromCodePoint(Number(number), '%c');
     default:
       throw unknown(type, value);
   }
@@ -182,25 +191,25 @@ function floatBody(
   type: string | undefined,
   precision: number | undefined,
   alternate: boolean,
-  value: Value,
+  value: PyValue,
 ): string {
   if (type === undefined) {
     if (precision === undefined) return str(new Float(number));
-    const text = floatSpec(number, 'g', Math.max(1, precision), alternate);
+    const text = formatFloatByType(number, 'g', Math.max(1, precision), alternate);
     // Without a presentation type, Python always prints a digit after the decimal point.
     if (/[.einf]/.test(text)) return text;
     return `${text}.0`.length - 1 > Math.max(1, precision) + 1
-      ? floatSpec(number, 'e', Math.max(0, precision - 1), false)
+      ? formatFloatByType(number, 'e', Math.max(0, precision - 1), false)
       : `${text}.0`;
   }
   if (type === '%') {
     const size = Math.abs(number) * 100;
-    if (!Number.isFinite(number)) return `${floatSpec(number, 'f', 0, false)}%`;
-    return `${number < 0 ? '-' : ''}${fixedText(size, precision ?? 6)}%`;
+    if (!Number.isFinite(number)) return `${formatFloatByType(number, 'f', 0, false)}%`;
+    return `${number < 0 ? '-' : ''}${formatFloatFixed(size, precision ?? 6)}%`;
   }
   if (!'eEfFgGn'.includes(type)) throw unknown(type, value);
   const kind = type === 'n' ? 'g' : type.toLowerCase();
-  const text = floatSpec(number, kind, precision, alternate);
+  const text = formatFloatByType(number, kind, precision, alternate);
   return type === type.toUpperCase() ? text.toUpperCase() : text;
 }
 

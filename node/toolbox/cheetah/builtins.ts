@@ -1,50 +1,50 @@
 /** The Python built-in functions available to templates. Each validates its arguments, and none does I/O. */
 import { formatValue } from './brace-format.js';
 import { compare, sorted } from './compare.js';
-import { fixedText, scaled } from './decimal.js';
+import { formatFloatFixed, scaleAndRoundHalfEven } from './decimal.js';
 import { attributeError, PythonError, typeError, valueError } from './errors.js';
 import { EXCEPTIONS } from './exceptions.js';
-import { type Body, call, define, textOf, wholeOf } from './functions.js';
-import { iterate, iterator, lazily, type Next } from './iterate.js';
-import { integer } from './numbers.js';
-import { arithmetic } from './operators.js';
-import { lengthOf } from './string-methods.js';
-import { characterOf, repr } from './text.js';
-import { BASESTRING, INT, isInstance, STR, TYPES, typeOf } from './types.js';
+import { type BuiltinImplementation, call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { collectIterable, type IteratorNextFunction, iterator, toIteratorOrPy2List } from './iterate.js';
+import { normalizePyInt } from './numbers.js';
+import { applyBinaryOperator } from './operators.js';
+import { pyLen } from './string-methods.js';
+import { charFromCodePoint, repr } from './text.js';
+import { BASESTRING_TYPE, INT_TYPE, isInstance, PYTHON_TYPES, STR_TYPE, typeOf } from './types.js';
 import {
   Callable,
   Dict,
+  type EvaluationMeter,
   Float,
-  firstOf,
-  identity,
-  type Meter,
-  numeric,
+  firstDefined,
+  getObjectId,
+  isTruthy,
+  MEMORY_WEIGHT,
   PyIterator,
-  plain,
+  type PyValue,
   TemplateObject,
   Tuple,
-  truth,
+  toJsNumber,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
 /** A Python built-in. If `python` is set, it exists only in that major version. */
 export interface Builtin {
-  value: Value;
+  value: PyValue;
   python?: 2 | 3;
 }
 
 const table = new Map<string, Builtin>();
 
-function add(name: string, signature: string, body: Body, python?: 2 | 3): void {
-  table.set(name, { value: define(name, signature, body), ...(python ? { python } : {}) });
+function add(name: string, signature: string, body: BuiltinImplementation, python?: 2 | 3): void {
+  table.set(name, { value: defineBuiltin(name, signature, body), ...(python ? { python } : {}) });
 }
 
 /** Registers a built-in that takes any number of positional arguments. */
 function addVariadic(
   name: string,
-  body: (values: Value[], named: ReadonlyMap<string, Value>, meter: Meter) => Value,
+  body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter) => PyValue,
 ): void {
   const value = new Callable(name, ({ positional, named }, meter) => {
     meter.step(1 + positional.length);
@@ -54,20 +54,20 @@ function addVariadic(
 }
 
 function extreme(name: string, sign: number) {
-  return (values: Value[], named: ReadonlyMap<string, Value>, meter: Meter): Value => {
+  return (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter): PyValue => {
     for (const key of named.keys()) {
       if (key !== 'key' && key !== 'default') throw typeError(`${name}() got an unexpected keyword argument '${key}'`);
     }
     if (values.length === 0) throw typeError(`${name} expected at least 1 argument, got 0`);
     const key = named.get('key') ?? null;
-    const items = values.length === 1 ? iterate(values[0] ?? null, meter) : values;
+    const items = values.length === 1 ? collectIterable(values[0] ?? null, meter) : values;
     const [first, ...rest] = items;
     if (first === undefined) {
       const otherwise = named.get('default');
       if (otherwise === undefined) throw valueError(`${name}() arg is an empty sequence`);
       return otherwise;
     }
-    const keyOf = (value: Value) => (key === null ? value : call(key, [value], meter));
+    const keyOf = (value: PyValue) => (key === null ? value : call(key, [value], meter));
     let best = first;
     let bestKey = keyOf(first);
     for (const item of rest) {
@@ -79,11 +79,11 @@ function extreme(name: string, sign: number) {
   };
 }
 
-function rounded(value: Value, digits: Value, python: 2 | 3): Value {
-  const number = numeric(plain(value, 0));
+function rounded(value: PyValue, digits: PyValue, python: 2 | 3): PyValue {
+  const number = toJsNumber(toPlainValue(value, 0));
   if (number === undefined) throw typeError(`type ${typeName(value)} doesn't define __round__ method`);
-  const isFloat = plain(value) instanceof Float || python === 2;
-  const places = digits === null ? 0 : wholeOf(digits, 'round()');
+  const isFloat = toPlainValue(value) instanceof Float || python === 2;
+  const places = digits === null ? 0 : expectPyInt(digits, 'round()');
   if (!isFloat && places >= 0) return number;
   const x = Number(number);
   if (!Number.isFinite(x)) {
@@ -97,14 +97,14 @@ function rounded(value: Value, digits: Value, python: 2 | 3): Value {
     return new Float(x < 0 || Object.is(x, -0) ? -result : result);
   }
   if (places < -4300) return 0;
-  const result = scaled(size, places) * 10n ** BigInt(-places);
-  return integer(x < 0 ? -result : result);
+  const result = scaleAndRoundHalfEven(size, places) * 10n ** BigInt(-places);
+  return normalizePyInt(x < 0 ? -result : result);
 }
 
 function decimalRound(size: number, places: number): number {
   return places >= 0
-    ? Number(fixedText(size, places))
-    : Number(scaled(size, places) * 10n ** BigInt(Math.min(400, -places)));
+    ? Number(formatFloatFixed(size, places))
+    : Number(scaleAndRoundHalfEven(size, places) * 10n ** BigInt(Math.min(400, -places)));
 }
 
 /** Python 2 rounds a half away from zero. */
@@ -115,38 +115,43 @@ function halfUp(size: number, places: number): number {
   return Number.isInteger(twice) && twice % 2 === 1 ? (twice + 1) / 2 / 10 ** places : even;
 }
 
-function absolute(given: Value): Value {
-  const value = plain(given, 0);
-  const number = numeric(value);
+function absolute(given: PyValue): PyValue {
+  const value = toPlainValue(given, 0);
+  const number = toJsNumber(value);
   if (number === undefined) throw typeError(`bad operand type for abs(): '${typeName(value)}'`);
   if (value instanceof Float) return new Float(Math.abs(value.value));
-  return integer(number < 0 ? -number : number);
+  return normalizePyInt(number < 0 ? -number : number);
 }
 
 function addRadixFormatter(name: string, radix: number, prefix: string): void {
   add(name, 'number', ([given], meter) => {
-    const value = plain(given ?? null, 0);
-    const number = value instanceof Float ? undefined : numeric(value);
+    const value = toPlainValue(given ?? null, 0);
+    const number = value instanceof Float ? undefined : toJsNumber(value);
     if (number === undefined) throw typeError(`'${typeName(value)}' object cannot be interpreted as an integer`);
     const lead = name === 'oct' && meter.python === 2 ? '0' : prefix;
     return `${number < 0 ? '-' : ''}${lead}${(number < 0 ? -number : number).toString(radix)}`;
   });
 }
 
-function character(given: Value | undefined): string {
-  return characterOf(wholeOf(given, 'chr()'), 'chr()');
+function character(given: PyValue | undefined): string {
+  return charFromCodePoint(expectPyInt(given, 'chr()'), 'chr()');
 }
 
-function attribute(object: Value, given: Value | undefined, name: string, meter: Meter): Value | undefined {
-  const key = plain(given ?? null);
+function attribute(
+  object: PyValue,
+  given: PyValue | undefined,
+  name: string,
+  meter: EvaluationMeter,
+): PyValue | undefined {
+  const key = toPlainValue(given ?? null);
   if (typeof key !== 'string') throw typeError(`${name}(): attribute name must be string`);
   return meter.attribute(object, key);
 }
 
-function zipIterators(sources: readonly Value[]): () => Value[] | undefined {
+function zipIterators(sources: readonly PyValue[]): () => PyValue[] | undefined {
   const nexts = sources.map((source) => iterator(source));
   return () => {
-    const items: Value[] = [];
+    const items: PyValue[] = [];
     for (const next of nexts) {
       const item = next();
       if (item === undefined) return undefined;
@@ -157,10 +162,10 @@ function zipIterators(sources: readonly Value[]): () => Value[] | undefined {
 }
 
 /** Implements `map(f, a, b)`, stopping at the shortest iterable. Python 2 also accepts None for `f`. */
-function mapped([callee = null, ...sources]: Value[], meter: Meter): Value {
+function mapped([callee = null, ...sources]: PyValue[], meter: EvaluationMeter): PyValue {
   if (sources.length === 0) throw typeError('map() must have at least two arguments.');
   const next = zipIterators(sources);
-  return lazily('map', meter, () => {
+  return toIteratorOrPy2List('map', meter, () => {
     const items = next();
     if (!items) return undefined;
     meter.step();
@@ -169,23 +174,28 @@ function mapped([callee = null, ...sources]: Value[], meter: Meter): Value {
   });
 }
 
-function filtered(callee: Value, source: Value, meter: Meter): Value {
+function filtered(callee: PyValue, source: PyValue, meter: EvaluationMeter): PyValue {
   const next = iterator(source);
-  const kept: Next = () => {
+  const kept: IteratorNextFunction = () => {
     for (let item = next(); item !== undefined; item = next()) {
       meter.step();
-      if (truth(callee === null ? item : call(callee, [item], meter))) return item;
+      if (isTruthy(callee === null ? item : call(callee, [item], meter))) return item;
     }
     return undefined;
   };
-  const found = lazily('filter', meter, kept);
+  const found = toIteratorOrPy2List('filter', meter, kept);
   // In Python 2, filtering a string or tuple returns the same type.
-  const unwrapped = plain(source);
+  const unwrapped = toPlainValue(source);
   if (Array.isArray(found) && typeof unwrapped === 'string') return found.map(String).join('');
   return Array.isArray(found) && unwrapped instanceof Tuple ? new Tuple(found) : found;
 }
 
-export function reduced(callee: Value, source: Value, start: Value | undefined, meter: Meter): Value {
+export function reduceIterable(
+  callee: PyValue,
+  source: PyValue,
+  start: PyValue | undefined,
+  meter: EvaluationMeter,
+): PyValue {
   const next = iterator(source);
   let total = start === undefined ? next() : start;
   if (total === undefined) throw typeError('reduce() of empty iterable with no initial value');
@@ -198,7 +208,7 @@ add('all', 'iterable', ([items = null], meter) => {
   const next = iterator(items);
   for (let item = next(); item !== undefined; item = next()) {
     meter.step();
-    if (!truth(item)) return false;
+    if (!isTruthy(item)) return false;
   }
   return true;
 });
@@ -206,7 +216,7 @@ add('any', 'iterable', ([items = null], meter) => {
   const next = iterator(items);
   for (let item = next(); item !== undefined; item = next()) {
     meter.step();
-    if (truth(item)) return true;
+    if (isTruthy(item)) return true;
   }
   return false;
 });
@@ -220,11 +230,12 @@ add('cmp', 'a b', ([a = null, b = null], meter) => Math.sign(compare(a, b, meter
 add(
   'divmod',
   'a b',
-  ([a = null, b = null], meter) => new Tuple([arithmetic('//', a, b, meter), arithmetic('%', a, b, meter)]),
+  ([a = null, b = null], meter) =>
+    new Tuple([applyBinaryOperator('//', a, b, meter), applyBinaryOperator('%', a, b, meter)]),
 );
 add('enumerate', 'iterable start?', ([items = null, start], meter) => {
   const next = iterator(items);
-  let index = start === undefined ? 0 : wholeOf(start, 'enumerate()');
+  let index = start === undefined ? 0 : expectPyInt(start, 'enumerate()');
   return new PyIterator('enumerate', () => {
     const item = next();
     if (item !== undefined) meter.step();
@@ -233,10 +244,10 @@ add('enumerate', 'iterable start?', ([items = null, start], meter) => {
 });
 add('filter', 'function iterable', ([callee = null, items = null], meter) => filtered(callee, items, meter));
 add('format', 'value spec?', ([value = null, spec], meter) =>
-  formatValue(value, spec === undefined ? '' : textOf(spec, 'spec'), meter),
+  formatValue(value, spec === undefined ? '' : expectPyString(spec, 'spec'), meter),
 );
 add('getattr', 'object name default?', ([object = null, name, otherwise], meter) => {
-  const found = firstOf(attribute(object, name, 'getattr', meter), otherwise);
+  const found = firstDefined(attribute(object, name, 'getattr', meter), otherwise);
   if (found === undefined) throw attributeError(`'${typeName(object)}' object has no attribute '${String(name)}'`);
   return found;
 });
@@ -245,7 +256,7 @@ add(
   'object name',
   ([object = null, name], meter) => attribute(object, name, 'hasattr', meter) !== undefined,
 );
-add('id', 'object', ([value = null]) => (typeof value === 'object' && value !== null ? identity(value) : 0));
+add('id', 'object', ([value = null]) => (typeof value === 'object' && value !== null ? getObjectId(value) : 0));
 add('isinstance', 'object classinfo', ([value = null, types = null]) => isInstance(value, types));
 add('issubclass', 'class classinfo', ([one = null, other = null]) => {
   if (!(one instanceof Callable) || !one.isType) throw typeError('issubclass() arg 1 must be a class');
@@ -254,34 +265,34 @@ add('issubclass', 'class classinfo', ([one = null, other = null]) => {
 add('iter', 'object', ([value = null]) =>
   value instanceof PyIterator ? value : new PyIterator(`${typeName(value)}_iterator`, iterator(value)),
 );
-add('len', 'object', ([value = null], meter) => lengthOf(value, meter));
+add('len', 'object', ([value = null], meter) => pyLen(value, meter));
 addVariadic('map', (values, _, meter) => mapped(values, meter));
 addVariadic('max', extreme('max', 1));
 addVariadic('min', extreme('min', -1));
 add('next', 'iterator default?', ([given = null, otherwise]) => {
   if (!(given instanceof PyIterator)) throw typeError(`'${typeName(given)}' object is not an iterator`);
-  const item = firstOf(given.next(), otherwise);
+  const item = firstDefined(given.next(), otherwise);
   if (item === undefined) throw new PythonError('StopIteration', '');
   return item;
 });
 add('ord', 'c', ([given]) => {
-  const chars = Array.from(textOf(given, 'ord() argument'));
+  const chars = Array.from(expectPyString(given, 'ord() argument'));
   if (chars.length !== 1) throw typeError(`ord() expected a character, but string of length ${chars.length} found`);
   return chars[0]?.codePointAt(0) ?? 0;
 });
 add('pow', 'base exp mod?', ([base = null, exponent = null, modulus], meter) => {
-  const power = arithmetic('**', base, exponent, meter);
-  return modulus === undefined || modulus === null ? power : arithmetic('%', power, modulus, meter);
+  const power = applyBinaryOperator('**', base, exponent, meter);
+  return modulus === undefined || modulus === null ? power : applyBinaryOperator('%', power, modulus, meter);
 });
 add(
   'reduce',
   'function iterable initial?',
-  ([callee = null, items = null, start], meter) => reduced(callee, items, start, meter),
+  ([callee = null, items = null, start], meter) => reduceIterable(callee, items, start, meter),
   2,
 );
 add('repr', 'object', ([value = null], meter) => {
   const text = repr(value);
-  meter.size(text.length, WEIGHT.character);
+  meter.size(text.length, MEMORY_WEIGHT.character);
   return text;
 });
 add('reversed', 'sequence', ([given = null], meter) => {
@@ -291,7 +302,7 @@ add('reversed', 'sequence', ([given = null], meter) => {
   if (!isOrdered && typeName(value) !== 'range' && !typeName(value).startsWith('dict_')) {
     throw typeError(`'${typeName(given)}' object is not reversible`);
   }
-  return new PyIterator('reversed', iterator([...iterate(value, meter)].reverse()));
+  return new PyIterator('reversed', iterator([...collectIterable(value, meter)].reverse()));
 });
 add('round', 'number ndigits?', ([value = null, digits = null], meter) => rounded(value, digits, meter.python));
 table.set('sorted', {
@@ -305,9 +316,11 @@ table.set('sorted', {
     return sorted(
       items,
       {
-        reverse: truth(old[2] ?? named.get('reverse') ?? false),
-        ...(key === null ? {} : { key: (value: Value) => call(key, [value], meter) }),
-        ...(order === null ? {} : { order: (a: Value, b: Value) => wholeOf(call(order, [a, b], meter), 'cmp') }),
+        reverse: isTruthy(old[2] ?? named.get('reverse') ?? false),
+        ...(key === null ? {} : { key: (value: PyValue) => call(key, [value], meter) }),
+        ...(order === null
+          ? {}
+          : { order: (a: PyValue, b: PyValue) => expectPyInt(call(order, [a, b], meter), 'cmp') }),
       },
       meter,
     );
@@ -316,34 +329,34 @@ table.set('sorted', {
 add('sum', 'iterable start?', ([items = null, start = 0], meter) => {
   if (typeof start === 'string') throw typeError("sum() can't sum strings [use ''.join(seq) instead]");
   const next = iterator(items);
-  let total: Value = start;
+  let total: PyValue = start;
   for (let item = next(); item !== undefined; item = next()) {
     meter.step();
-    total = arithmetic('+', total, item, meter);
+    total = applyBinaryOperator('+', total, item, meter);
   }
   return total;
 });
 add('type', 'object', ([value = null]) => typeOf(value));
 addVariadic('zip', (sources, _, meter) => {
   const next = zipIterators(sources);
-  return lazily('zip', meter, () => {
+  return toIteratorOrPy2List('zip', meter, () => {
     const items = next();
     if (items) meter.step();
     return items && new Tuple(items);
   });
 });
 
-for (const [name, value] of [...TYPES, ...EXCEPTIONS]) {
+for (const [name, value] of [...PYTHON_TYPES, ...EXCEPTIONS]) {
   if (['OrderedDict', 'Counter', 'defaultdict', 'error', 'JSONDecodeError'].includes(name)) continue;
   if (!table.has(name)) table.set(name, { value });
 }
 for (const name of ['IOError', 'EnvironmentError']) table.set(name, { value: EXCEPTIONS.get('OSError') ?? null });
 table.set('StandardError', { value: EXCEPTIONS.get('Exception') ?? null, python: 2 });
 // Cheetah imports `unicode` itself, so templates have it under Python 3 too.
-table.set('unicode', { value: STR });
-table.set('basestring', { value: BASESTRING, python: 2 });
-table.set('long', { value: INT, python: 2 });
-table.set('xrange', { value: TYPES.get('range') ?? null, python: 2 });
+table.set('unicode', { value: STR_TYPE });
+table.set('basestring', { value: BASESTRING_TYPE, python: 2 });
+table.set('long', { value: INT_TYPE, python: 2 });
+table.set('xrange', { value: PYTHON_TYPES.get('range') ?? null, python: 2 });
 for (const [name, value] of [
   ['None', null],
   ['True', true],

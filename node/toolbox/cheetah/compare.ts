@@ -1,48 +1,49 @@
 /** Equality, order and membership, by Python's rules. */
-import { limitFault, typeError } from './errors.js';
-import { iterate, iterator } from './iterate.js';
-import type { Comparison } from './syntax.js';
+import { interpreterLimitError, typeError } from './errors.js';
+import { collectIterable, iterator } from './iterate.js';
+import type { ComparisonOperator } from './syntax.js';
 import {
-  chargeText,
+  chargeStringSteps,
   Dict,
   DictView,
+  type EvaluationMeter,
   Float,
   isSequence,
-  itemsOf,
-  type Meter,
-  numeric,
+  MEMORY_WEIGHT,
   PyObject,
   PySet,
-  plain,
+  type PyValue,
   Range,
+  sequenceItems,
   TemplateObject,
   Tuple,
+  toJsNumber,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
 const DEPTH_MAX = 200;
 
-export function equal(givenLeft: Value, givenRight: Value, meter: Meter, depth = 0): boolean {
+export function equal(givenLeft: PyValue, givenRight: PyValue, meter: EvaluationMeter, depth = 0): boolean {
   if (givenLeft === givenRight) return true;
-  const left = plain(givenLeft, givenRight);
-  const right = plain(givenRight, givenLeft);
+  const left = toPlainValue(givenLeft, givenRight);
+  const right = toPlainValue(givenRight, givenLeft);
   if (typeof left === 'string' && typeof right === 'string') {
     if (left.length !== right.length) return false;
-    chargeText(left.length, meter);
+    chargeStringSteps(left.length, meter);
     return left === right;
   }
   if (typeof left === 'string' || left === null) return left === right;
   if (difference(left, right) === 0) return true;
-  const a = numeric(left);
-  const b = numeric(right);
+  const a = toJsNumber(left);
+  const b = toJsNumber(right);
   if (a !== undefined || b !== undefined) return a !== undefined && b !== undefined && sameNumber(a, b);
-  if (depth > DEPTH_MAX) throw limitFault(`values nested more than ${DEPTH_MAX} levels deep cannot be compared`);
+  if (depth > DEPTH_MAX)
+    throw interpreterLimitError(`values nested more than ${DEPTH_MAX} levels deep cannot be compared`);
   meter.step();
   if (isSequence(left) && isSequence(right)) {
     if (Array.isArray(left) !== Array.isArray(right)) return false;
-    const [x, y] = [itemsOf(left), itemsOf(right)];
+    const [x, y] = [sequenceItems(left), sequenceItems(right)];
     if (x.length !== y.length) return false;
     meter.step(Math.floor(x.length / 100));
     return x.every((item, i) => equal(item, y[i] ?? null, meter, depth + 1));
@@ -70,31 +71,38 @@ function sameNumber(a: number | bigint, b: number | bigint): boolean {
 }
 
 /** Converts a set, or a dictionary's keys or items view, to a `PySet`. Undefined for other values. */
-export function asSet(value: Value, meter: Meter): PySet | undefined {
+export function asSet(value: PyValue, meter: EvaluationMeter): PySet | undefined {
   if (value instanceof PySet) return value;
   if (!(value instanceof DictView) || value.kind === 'values') return undefined;
-  meter.size(value.dict.size, WEIGHT.entry);
+  meter.size(value.dict.size, MEMORY_WEIGHT.entry);
   return new PySet(value.list());
 }
 
-export function isSubset(left: PySet, right: PySet, meter: Meter): boolean {
+export function isSubset(left: PySet, right: PySet, meter: EvaluationMeter): boolean {
   meter.step(Math.floor(left.items.size / 20));
   for (const key of left.items.keys()) if (!right.items.has(key)) return false;
   return true;
 }
 
 /** Orders two values, returning a negative number, zero, a positive number or NaN. Throws for unorderable types. */
-export function compare(givenLeft: Value, givenRight: Value, meter: Meter, operator = '<', depth = 0): number {
-  const left = plain(givenLeft, givenRight);
-  const right = plain(givenRight, givenLeft);
+export function compare(
+  givenLeft: PyValue,
+  givenRight: PyValue,
+  meter: EvaluationMeter,
+  operator = '<',
+  depth = 0,
+): number {
+  const left = toPlainValue(givenLeft, givenRight);
+  const right = toPlainValue(givenRight, givenLeft);
   if (typeof left === 'string' && typeof right === 'string') return compareText(left, right, meter);
-  const a = numeric(left);
-  const b = numeric(right);
+  const a = toJsNumber(left);
+  const b = toJsNumber(right);
   if (a !== undefined && b !== undefined) return a < b ? -1 : a > b ? 1 : sameNumber(a, b) ? 0 : Number.NaN;
-  if (depth > DEPTH_MAX) throw limitFault(`values nested more than ${DEPTH_MAX} levels deep cannot be compared`);
+  if (depth > DEPTH_MAX)
+    throw interpreterLimitError(`values nested more than ${DEPTH_MAX} levels deep cannot be compared`);
   meter.step();
   if (isSequence(left) && isSequence(right) && Array.isArray(left) === Array.isArray(right)) {
-    const [x, y] = [itemsOf(left), itemsOf(right)];
+    const [x, y] = [sequenceItems(left), sequenceItems(right)];
     meter.step(Math.floor(Math.min(x.length, y.length) / 100));
     for (let i = 0; i < Math.min(x.length, y.length); i++) {
       const [one, other] = [x[i] ?? null, y[i] ?? null];
@@ -108,15 +116,15 @@ export function compare(givenLeft: Value, givenRight: Value, meter: Meter, opera
   throw typeError(`'${operator}' not supported between instances of '${typeName(left)}' and '${typeName(right)}'`);
 }
 
-function difference(left: Value, right: Value): number | undefined {
+function difference(left: PyValue, right: PyValue): number | undefined {
   if (!(left instanceof PyObject && right instanceof PyObject) || left.typeName !== right.typeName) return undefined;
   return left.magnitude && right.magnitude ? left.magnitude() - right.magnitude() : undefined;
 }
 
 /** Compares strings by code point as Python does, rather than by UTF-16 unit. */
-function compareText(left: string, right: string, meter: Meter): number {
+function compareText(left: string, right: string, meter: EvaluationMeter): number {
   const length = Math.min(left.length, right.length);
-  chargeText(length, meter);
+  chargeStringSteps(length, meter);
   let at = 0;
   while (at < length && left.charCodeAt(at) === right.charCodeAt(at)) at++;
   if (at === length) return left.length - right.length;
@@ -135,29 +143,29 @@ const isLowSurrogate = (unit: number) => unit >= 0xdc00 && unit <= 0xdfff;
 const isHighSurrogate = (unit: number) => unit >= 0xd800 && unit <= 0xdbff;
 
 /** Orders values of different types as Python 2 does: None, then numbers, then by type name. */
-function compareMixedTypes(left: Value, right: Value): number {
-  const rank = (value: Value) =>
-    value === null ? '' : numeric(value) !== undefined ? ' ' : value instanceof Float ? ' ' : typeName(value);
+function compareMixedTypes(left: PyValue, right: PyValue): number {
+  const rank = (value: PyValue) =>
+    value === null ? '' : toJsNumber(value) !== undefined ? ' ' : value instanceof Float ? ' ' : typeName(value);
   const [x, y] = [rank(left), rank(right)];
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-export function contains(container: Value, item: Value, meter: Meter): boolean {
+export function contains(container: PyValue, item: PyValue, meter: EvaluationMeter): boolean {
   const target = container instanceof TemplateObject ? (container.iterate() ?? container.plain(item)) : container;
   if (typeof target === 'string') {
-    const part = plain(item, target);
+    const part = toPlainValue(item, target);
     if (typeof part !== 'string') {
       throw typeError(`'in <string>' requires string as left operand, not ${typeName(item)}`);
     }
     meter.step(1 + Math.floor(target.length / 1000));
     return target.includes(part);
   }
-  chargeKey(item, meter);
+  chargeKeySteps(item, meter);
   if (target instanceof Dict) return target.has(item);
   if (target instanceof PySet) return target.has(item);
   if (target instanceof DictView && target.kind === 'keys') return target.dict.has(item);
   if (target instanceof Range) {
-    const number = numeric(plain(item));
+    const number = toJsNumber(toPlainValue(item));
     if (typeof number !== 'number' || !Number.isInteger(number)) return false;
     const index = (number - target.start) / target.step;
     return Number.isInteger(index) && index >= 0 && index < target.length;
@@ -173,7 +181,12 @@ export function contains(container: Value, item: Value, meter: Meter): boolean {
   throw typeError(`argument of type '${typeName(container)}' is not iterable`);
 }
 
-export function holds(operator: Comparison, left: Value, right: Value, meter: Meter): boolean {
+export function evaluateComparison(
+  operator: ComparisonOperator,
+  left: PyValue,
+  right: PyValue,
+  meter: EvaluationMeter,
+): boolean {
   switch (operator) {
     case '==':
       return equal(left, right, meter);
@@ -204,7 +217,7 @@ export function holds(operator: Comparison, left: Value, right: Value, meter: Me
   }
 }
 
-function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, meter: Meter): boolean {
+function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, meter: EvaluationMeter): boolean {
   if (operator === '<=') return isSubset(left, right, meter);
   if (operator === '>=') return isSubset(right, left, meter);
   if (operator === '<') return left.items.size < right.items.size && isSubset(left, right, meter);
@@ -212,21 +225,21 @@ function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, 
 }
 
 /** Charges the step cost of hashing a key, in proportion to the length of the string or tuple. */
-export function chargeKey(key: Value, meter: Meter): void {
-  if (typeof key === 'string') chargeText(key.length, meter);
+export function chargeKeySteps(key: PyValue, meter: EvaluationMeter): void {
+  if (typeof key === 'string') chargeStringSteps(key.length, meter);
   else if (key instanceof Tuple) meter.step(1 + Math.floor(key.items.length / 10));
 }
 
 /** A sorted copy: stable, and equal keys stay in order when reversed, as in Python. */
 export function sorted(
-  given: Value,
-  options: { key?: (value: Value) => Value; reverse: boolean; order?: (a: Value, b: Value) => number },
-  meter: Meter,
-): Value[] {
-  const items = iterate(given, meter);
+  given: PyValue,
+  options: { key?: (value: PyValue) => PyValue; reverse: boolean; order?: (a: PyValue, b: PyValue) => number },
+  meter: EvaluationMeter,
+): PyValue[] {
+  const items = collectIterable(given, meter);
   meter.step(Math.ceil(items.length * Math.log2(items.length + 1)));
   const keyed = items.map((item) => ({ item, key: options.key ? options.key(item) : item }));
-  const order = options.order ?? ((a: Value, b: Value) => compare(a, b, meter) || 0);
+  const order = options.order ?? ((a: PyValue, b: PyValue) => compare(a, b, meter) || 0);
   keyed.sort((a, b) => (options.reverse ? order(b.key, a.key) : order(a.key, b.key)));
   return keyed.map(({ item }) => item);
 }

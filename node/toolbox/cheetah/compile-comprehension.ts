@@ -1,25 +1,25 @@
 /** Compiles comprehensions to closures. Each runs in its own frame, as in Python 3. */
-import type { Eval, ExpressionCompiler, Store } from './compile-expression.js';
-import { syntaxFault } from './errors.js';
-import { iterator, pulled } from './iterate.js';
+import type { AssignmentClosure, ExpressionClosure, ExpressionCompiler } from './compile-expression.js';
+import { templateSyntaxError } from './errors.js';
+import { generatorToIterator, iterator } from './iterate.js';
 import type { Frame } from './machine.js';
 import { storeItem } from './subscript.js';
 import type { Expression } from './syntax.js';
-import { Dict, PyIterator, PySet, truth, type Value } from './values.js';
+import { Dict, isTruthy, PyIterator, PySet, type PyValue } from './values.js';
 
 interface CompiledClause {
-  target: Store;
-  source: Eval;
-  tests: Eval[];
+  target: AssignmentClosure;
+  source: ExpressionClosure;
+  tests: ExpressionClosure[];
 }
 
 export function compileComprehension(
   e: Extract<Expression, { kind: 'comprehension' }>,
   compiler: ExpressionCompiler,
   python: 2 | 3,
-): Eval {
+): ExpressionClosure {
   const [first] = e.clauses;
-  if (!first) throw syntaxFault('a comprehension without a for', e.at);
+  if (!first) throw templateSyntaxError('a comprehension without a for', e.at);
   const source = compiler.compile(first.source);
   const clauses = e.clauses.map(
     (clause): CompiledClause => ({
@@ -39,7 +39,8 @@ export function compileComprehension(
     machine.at = at;
     const next = iterator(outer);
     const inner = shared ? frame : machine.frame(frame);
-    if (e.of === 'generator') return new PyIterator('generator', pulled(generate(clauses, inner, item, next)));
+    if (e.of === 'generator')
+      return new PyIterator('generator', generatorToIterator(generate(clauses, inner, item, next)));
     if (e.of === 'dict') {
       const dict = new Dict();
       each(clauses, 0, inner, next, () => {
@@ -48,7 +49,7 @@ export function compileComprehension(
       });
       return dict;
     }
-    const items: Value[] = [];
+    const items: PyValue[] = [];
     each(clauses, 0, inner, next, () => {
       machine.fits(items.length + 1);
       items.push(item(inner));
@@ -61,7 +62,7 @@ function each(
   clauses: readonly CompiledClause[],
   depth: number,
   frame: Frame,
-  next: () => Value | undefined,
+  next: () => PyValue | undefined,
   work: () => void,
 ): void {
   const clause = clauses[depth];
@@ -70,7 +71,7 @@ function each(
   for (let item = next(); item !== undefined; item = next()) {
     machine.step();
     clause.target(frame, item);
-    if (!clause.tests.every((test) => truth(test(frame)))) continue;
+    if (!clause.tests.every((test) => isTruthy(test(frame)))) continue;
     const inner = clauses[depth + 1];
     if (inner) each(clauses, depth + 1, frame, iterator(inner.source(frame)), work);
     else work();
@@ -80,16 +81,16 @@ function each(
 function* generate(
   clauses: readonly CompiledClause[],
   frame: Frame,
-  item: Eval,
-  next: () => Value | undefined,
+  item: ExpressionClosure,
+  next: () => PyValue | undefined,
   depth = 0,
-): Generator<Value, undefined> {
+): Generator<PyValue, undefined> {
   const clause = clauses[depth];
   if (!clause) return;
   for (let one = next(); one !== undefined; one = next()) {
     frame.machine.step();
     clause.target(frame, one);
-    if (!clause.tests.every((test) => truth(test(frame)))) continue;
+    if (!clause.tests.every((test) => isTruthy(test(frame)))) continue;
     const inner = clauses[depth + 1];
     if (inner) yield* generate(clauses, frame, item, iterator(inner.source(frame)), depth + 1);
     else yield item(frame);

@@ -1,33 +1,33 @@
 /** Compiles expressions to reusable closures, without code generation or `eval`. */
 
-import { converted, formatValue } from './brace-format.js';
-import { holds } from './compare.js';
+import { applyFormatConversion, formatValue } from './brace-format.js';
+import { evaluateComparison } from './compare.js';
 import { compileComprehension } from './compile-comprehension.js';
 import { compileTarget } from './compile-target.js';
-import { syntaxFault, typeError, unsupported } from './errors.js';
-import { bind } from './functions.js';
-import { iterate } from './iterate.js';
+import { templateSyntaxError, typeError, unsupportedConstructError } from './errors.js';
+import { bindArguments } from './functions.js';
+import { collectIterable } from './iterate.js';
 import type { Frame } from './machine.js';
 import { ModuleValue } from './modules.js';
-import { autocall, mappedAttribute, plainName, pythonAttribute, searchName } from './names.js';
-import { arithmetic, unary } from './operators.js';
-import { itemOf, sliceOf } from './subscript.js';
-import type { Argument, Expression, FormatField, Parameter, Target } from './syntax.js';
-import { type Arguments, Callable, Dict, PySet, Tuple, truth, typeName, type Value } from './values.js';
+import { autocall, getKeyOrAttribute, getPythonAttribute, resolvePlaceholderName, resolvePythonName } from './names.js';
+import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
+import { getPySlice, getSubscript } from './subscript.js';
+import type { Argument, AssignmentTarget, Expression, FormatField, Parameter } from './syntax.js';
+import { type CallArguments, Callable, Dict, isTruthy, PySet, type PyValue, Tuple, typeName } from './values.js';
 
-export type Eval = (frame: Frame) => Value;
-export type Store = (frame: Frame, value: Value) => void;
+export type ExpressionClosure = (frame: Frame) => PyValue;
+export type AssignmentClosure = (frame: Frame, value: PyValue) => void;
 
-const NO_NAMES: ReadonlyMap<string, Value> = new Map();
+const NO_NAMES: ReadonlyMap<string, PyValue> = new Map();
 
 export class ExpressionCompiler {
   constructor(
     private readonly python: 2 | 3,
     /** Modules by the names under which the template imports them. */
-    private readonly modules: ReadonlyMap<string, Value>,
+    private readonly modules: ReadonlyMap<string, PyValue>,
   ) {}
 
-  compile(e: Expression): Eval {
+  compile(e: Expression): ExpressionClosure {
     const { at } = e;
     switch (e.kind) {
       case 'literal': {
@@ -47,7 +47,7 @@ export class ExpressionCompiler {
           const key = index(frame);
           frame.machine.step();
           frame.machine.at = at;
-          return itemOf(operand, key, frame.machine);
+          return getSubscript(operand, key, frame.machine);
         };
       }
       case 'slice': {
@@ -57,7 +57,7 @@ export class ExpressionCompiler {
           const operand = object(frame);
           const values = bounds.map((bound) => bound(frame));
           frame.machine.at = at;
-          return sliceOf(operand, values, frame.machine);
+          return getPySlice(operand, values, frame.machine);
         };
       }
       case 'list':
@@ -67,7 +67,7 @@ export class ExpressionCompiler {
       case 'set':
         return this.items(e.items, (items) => new PySet(items));
       case 'star':
-        throw syntaxFault("can't use a starred expression here", at);
+        throw templateSyntaxError("can't use a starred expression here", at);
       case 'dict':
         return this.dict(e.entries, at);
       case 'comprehension':
@@ -80,19 +80,19 @@ export class ExpressionCompiler {
         return (frame) => {
           const value = operand(frame);
           frame.machine.at = at;
-          return unary(operator, value);
+          return applyUnaryOperator(operator, value);
         };
       }
       case 'not': {
         const operand = this.compile(e.operand);
-        return (frame) => !truth(operand(frame));
+        return (frame) => !isTruthy(operand(frame));
       }
       case 'and':
       case 'or':
         return this.logical(e.items, e.kind === 'or');
       case 'if': {
         const [test, then, otherwise] = [this.compile(e.test), this.compile(e.then), this.compile(e.otherwise)];
-        return (frame) => (truth(test(frame)) ? then(frame) : otherwise(frame));
+        return (frame) => (isTruthy(test(frame)) ? then(frame) : otherwise(frame));
       }
       case 'compare':
         return this.comparison(e);
@@ -103,11 +103,11 @@ export class ExpressionCompiler {
     }
   }
 
-  private attribute(e: Extract<Expression, { kind: 'attribute' }>): Eval {
+  private attribute(e: Extract<Expression, { kind: 'attribute' }>): ExpressionClosure {
     const { name: attribute, mapped, auto, at } = e;
     const module = e.object.kind === 'name' ? this.modules.get(e.object.name) : undefined;
     if (module instanceof ModuleValue && module.attribute(attribute) === undefined) {
-      throw unsupported(`${module.name}.${attribute}`, at);
+      throw unsupportedConstructError(`${module.name}.${attribute}`, at);
     }
     const object = this.compile(e.object);
     return (frame) => {
@@ -115,13 +115,13 @@ export class ExpressionCompiler {
       const { machine } = frame;
       machine.step();
       machine.at = at;
-      if (!mapped) return pythonAttribute(operand, attribute, machine);
-      const found = mappedAttribute(operand, attribute, machine);
+      if (!mapped) return getPythonAttribute(operand, attribute, machine);
+      const found = getKeyOrAttribute(operand, attribute, machine);
       return auto ? autocall(found, machine) : found;
     };
   }
 
-  private call(e: Extract<Expression, { kind: 'call' }>): Eval {
+  private call(e: Extract<Expression, { kind: 'call' }>): ExpressionClosure {
     const { at } = e;
     const callee = this.compile(e.callee);
     const args = this.args(e.args);
@@ -136,17 +136,17 @@ export class ExpressionCompiler {
     };
   }
 
-  args(args: readonly Argument[]): (frame: Frame) => Arguments {
+  args(args: readonly Argument[]): (frame: Frame) => CallArguments {
     if (args.every(({ name: key, spread }) => key === undefined && spread === undefined)) {
       const values = args.map(({ value }) => this.compile(value));
-      return (frame) => ({ positional: values.map((value) => value(frame)), named: NO_NAMES as Map<string, Value> });
+      return (frame) => ({ positional: values.map((value) => value(frame)), named: NO_NAMES as Map<string, PyValue> });
     }
     const parts = args.map((arg) => ({ ...arg, run: this.compile(arg.value) }));
     return (frame) => {
-      const given: Arguments = { positional: [], named: new Map() };
+      const given: CallArguments = { positional: [], named: new Map() };
       for (const { name: key, spread, run } of parts) {
         const value = run(frame);
-        if (spread === 1) given.positional.push(...iterate(value, frame.machine));
+        if (spread === 1) given.positional.push(...collectIterable(value, frame.machine));
         else if (spread === 2) spreadNames(value, given.named);
         else if (key === undefined) given.positional.push(value);
         else given.named.set(key, value);
@@ -155,7 +155,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private items(expressions: readonly Expression[], make: (items: Value[]) => Value): Eval {
+  private items(expressions: readonly Expression[], make: (items: PyValue[]) => PyValue): ExpressionClosure {
     if (!expressions.some(({ kind }) => kind === 'star')) {
       const runs = expressions.map((one) => this.compile(one));
       return (frame) => {
@@ -168,10 +168,10 @@ export class ExpressionCompiler {
       return { star, run: this.compile(star ? one.value : one) };
     });
     return (frame) => {
-      const items: Value[] = [];
+      const items: PyValue[] = [];
       for (const { star, run } of runs) {
         const value = run(frame);
-        if (star) items.push(...iterate(value, frame.machine));
+        if (star) items.push(...collectIterable(value, frame.machine));
         else items.push(value);
         frame.machine.fits(items.length);
       }
@@ -179,7 +179,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private dict(entries: readonly { key: Expression | undefined; value: Expression }[], at: number): Eval {
+  private dict(entries: readonly { key: Expression | undefined; value: Expression }[], at: number): ExpressionClosure {
     const runs = entries.map(({ key, value }) => ({ key: key && this.compile(key), value: this.compile(value) }));
     return (frame) => {
       const dict = new Dict();
@@ -200,7 +200,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private lambda(parameters: readonly Parameter[], body: Eval): Eval {
+  private lambda(parameters: readonly Parameter[], body: ExpressionClosure): ExpressionClosure {
     const bound = this.parameters(parameters);
     return (frame) => {
       const given = bound(frame);
@@ -210,7 +210,7 @@ export class ExpressionCompiler {
         meter.step();
         const inner: Frame = {
           machine,
-          locals: bind('<lambda>', given, args, false),
+          locals: bindArguments('<lambda>', given, args, false),
           parent: frame,
           out: frame.out,
           returned: null,
@@ -230,19 +230,19 @@ export class ExpressionCompiler {
     return (frame: Frame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
   }
 
-  private logical(items: readonly Expression[], stopAt: boolean): Eval {
+  private logical(items: readonly Expression[], stopAt: boolean): ExpressionClosure {
     const runs = items.map((item) => this.compile(item));
-    const last = runs.pop() as Eval;
+    const last = runs.pop() as ExpressionClosure;
     return (frame) => {
       for (const run of runs) {
         const value = run(frame);
-        if (truth(value) === stopAt) return value;
+        if (isTruthy(value) === stopAt) return value;
       }
       return last(frame);
     };
   }
 
-  private comparison(e: Extract<Expression, { kind: 'compare' }>): Eval {
+  private comparison(e: Extract<Expression, { kind: 'compare' }>): ExpressionClosure {
     const first = this.compile(e.first);
     const rest = e.rest.map(({ operator, right }) => ({ operator, right: this.compile(right) }));
     const { at } = e;
@@ -253,14 +253,14 @@ export class ExpressionCompiler {
         const value = right(frame);
         machine.step();
         machine.at = at;
-        if (!holds(operator, left, value, machine)) return false;
+        if (!evaluateComparison(operator, left, value, machine)) return false;
         left = value;
       }
       return true;
     };
   }
 
-  private binary(e: Extract<Expression, { kind: 'binary' }>): Eval {
+  private binary(e: Extract<Expression, { kind: 'binary' }>): ExpressionClosure {
     const first = this.compile(e.first);
     const rest = e.rest.map(({ operator, right, at }) => ({ operator, right: this.compile(right), at }));
     return (frame) => {
@@ -270,7 +270,7 @@ export class ExpressionCompiler {
         const value = right(frame);
         machine.step();
         machine.at = at;
-        left = arithmetic(operator, left, value, machine);
+        left = applyBinaryOperator(operator, left, value, machine);
       }
       return left;
     };
@@ -282,7 +282,7 @@ export class ExpressionCompiler {
       const [value, spec] = [this.compile(part.value), this.format(part.spec, at)];
       return (frame: Frame) => {
         const { machine } = frame;
-        const operand = converted(value(frame), part.conversion, machine);
+        const operand = applyFormatConversion(value(frame), part.conversion, machine);
         const how = spec(frame);
         machine.at = at;
         return formatValue(operand, how, machine);
@@ -295,35 +295,35 @@ export class ExpressionCompiler {
     };
   }
 
-  store(target: Target): Store {
+  store(target: AssignmentTarget): AssignmentClosure {
     return compileTarget(target, this);
   }
 }
 
-function name(key: string, search: boolean, auto: boolean, at: number): Eval {
+function name(key: string, search: boolean, auto: boolean, at: number): ExpressionClosure {
   if (!search) {
     return (frame) => {
       const local = frame.locals.get(key);
       if (local !== undefined) return local;
       frame.machine.at = at;
-      return plainName(frame, key);
+      return resolvePythonName(frame, key);
     };
   }
   if (!auto) {
     return (frame) => {
       frame.machine.at = at;
-      return searchName(frame, key);
+      return resolvePlaceholderName(frame, key);
     };
   }
   return (frame) => {
     const { machine } = frame;
     machine.step();
     machine.at = at;
-    return autocall(searchName(frame, key), machine);
+    return autocall(resolvePlaceholderName(frame, key), machine);
   };
 }
 
-function spreadNames(value: Value, named: Map<string, Value>): void {
+function spreadNames(value: PyValue, named: Map<string, PyValue>): void {
   if (!(value instanceof Dict)) throw typeError(`argument after ** must be a mapping, not ${typeName(value)}`);
   for (const [key, operand] of value.entries.values()) {
     if (typeof key !== 'string') throw typeError('keywords must be strings');

@@ -1,30 +1,30 @@
 /** Compiles statements to closures that return their control flow outcome. */
-import type { Eval, ExpressionCompiler, Store } from './compile-expression.js';
-import { Fault, PythonError, syntaxFault, unsupported } from './errors.js';
-import { catches, exceptionOf, keyError, raised } from './exceptions.js';
-import { bind, wholeOf } from './functions.js';
-import { iterate, iterator } from './iterate.js';
-import type { Frame, Machine } from './machine.js';
-import { plainName } from './names.js';
-import { augmented } from './operators.js';
-import { deleteItem, itemOf } from './subscript.js';
-import type { Definition, Target, TemplateNode } from './syntax.js';
-import { printed, str } from './text.js';
-import { Callable, truth, type Value } from './values.js';
+import type { AssignmentClosure, ExpressionClosure, ExpressionCompiler } from './compile-expression.js';
+import { InterpreterError, PythonError, templateSyntaxError, unsupportedConstructError } from './errors.js';
+import { getExceptionValue, keyError, matchesExceptClause, toRaisedError } from './exceptions.js';
+import { bindArguments, expectPyInt } from './functions.js';
+import { collectIterable, iterator } from './iterate.js';
+import type { Frame, InterpreterState } from './machine.js';
+import { resolvePythonName } from './names.js';
+import { applyAugmentedAssignment } from './operators.js';
+import { deleteItem, getSubscript } from './subscript.js';
+import type { AssignmentTarget, FunctionDefinition, TemplateNode } from './syntax.js';
+import { str, toPlaceholderText } from './text.js';
+import { Callable, isTruthy, type PyValue } from './values.js';
 
 /**
  * How a statement finished. For `return`, the value is in the frame; `stop` exits the function with its output so far.
  */
-export type Flow = 'next' | 'break' | 'continue' | 'return' | 'stop';
-export type Exec = (frame: Frame) => Flow;
+export type ControlFlow = 'next' | 'break' | 'continue' | 'return' | 'stop';
+export type StatementClosure = (frame: Frame) => ControlFlow;
 
 export class StatementCompiler {
   constructor(
     private readonly expressions: ExpressionCompiler,
-    private readonly include?: (source: string, machine: Machine) => string,
+    private readonly include?: (source: string, machine: InterpreterState) => string,
   ) {}
 
-  body(nodes: readonly TemplateNode[], inLoop = false): Exec {
+  body(nodes: readonly TemplateNode[], inLoop = false): StatementClosure {
     const steps = nodes.filter(({ kind }) => kind !== 'pass').map((node) => this.one(node, inLoop));
     const [only] = steps;
     if (!only) return () => 'next';
@@ -38,7 +38,7 @@ export class StatementCompiler {
     };
   }
 
-  private one(node: TemplateNode, inLoop: boolean): Exec {
+  private one(node: TemplateNode, inLoop: boolean): StatementClosure {
     const { at } = node;
     const { expressions } = this;
     switch (node.kind) {
@@ -58,13 +58,13 @@ export class StatementCompiler {
           const evaluated = value(frame);
           extra?.(frame);
           machine.at = at;
-          if (evaluated !== null) frame.out.write(printed(evaluated, machine.python));
+          if (evaluated !== null) frame.out.write(toPlaceholderText(evaluated, machine.python));
           return 'next';
         };
       }
       case 'include': {
         const { include } = this;
-        if (!include) throw unsupported('the directive #include', at);
+        if (!include) throw unsupportedConstructError('the directive #include', at);
         const value = expressions.compile(node.value);
         return (frame) => {
           const source = str(value(frame));
@@ -89,7 +89,7 @@ export class StatementCompiler {
         const otherwise = this.body(node.otherwise, inLoop);
         return (frame) => {
           frame.machine.step();
-          for (const { test, body } of branches) if (truth(test(frame))) return body(frame);
+          for (const { test, body } of branches) if (isTruthy(test(frame))) return body(frame);
           return otherwise(frame);
         };
       }
@@ -100,7 +100,7 @@ export class StatementCompiler {
         const test = expressions.compile(node.test);
         const [body, otherwise] = [this.body(node.body, true), this.body(node.otherwise, inLoop)];
         return (frame) => {
-          while (truth(test(frame))) {
+          while (isTruthy(test(frame))) {
             frame.machine.step();
             frame.machine.at = at;
             const flow = body(frame);
@@ -122,7 +122,7 @@ export class StatementCompiler {
         const test = expressions.compile(node.test);
         const message = node.message && expressions.compile(node.message);
         return (frame) => {
-          if (truth(test(frame))) return 'next';
+          if (isTruthy(test(frame))) return 'next';
           const text = message ? str(message(frame)) : '';
           frame.machine.at = at;
           throw new PythonError('AssertionError', text, undefined, 'raised');
@@ -139,7 +139,7 @@ export class StatementCompiler {
         return this.closure(node.definition);
       case 'break':
       case 'continue': {
-        if (!inLoop) throw syntaxFault(`'#${node.kind}' outside a loop`, at);
+        if (!inLoop) throw templateSyntaxError(`'#${node.kind}' outside a loop`, at);
         const flow = node.kind;
         return () => flow;
       }
@@ -150,16 +150,16 @@ export class StatementCompiler {
     }
   }
 
-  private loop(node: Extract<TemplateNode, { kind: 'for' | 'repeat' }>, inLoop: boolean): Exec {
+  private loop(node: Extract<TemplateNode, { kind: 'for' | 'repeat' }>, inLoop: boolean): StatementClosure {
     const { at } = node;
     const [body, otherwise] = [this.body(node.body, true), this.body(node.otherwise, inLoop)];
     const source = this.expressions.compile(node.kind === 'for' ? node.source : node.times);
-    const store: Store = node.kind === 'for' ? this.expressions.store(node.target) : () => {};
+    const store: AssignmentClosure = node.kind === 'for' ? this.expressions.store(node.target) : () => {};
     return (frame) => {
       const { machine } = frame;
       const evaluated = source(frame);
       machine.at = at;
-      const next = node.kind === 'for' ? iterator(evaluated) : counter(wholeOf(evaluated, '#repeat'));
+      const next = node.kind === 'for' ? iterator(evaluated) : counter(expectPyInt(evaluated, '#repeat'));
       for (let item = next(); item !== undefined; item = next()) {
         machine.step();
         machine.at = at;
@@ -172,15 +172,15 @@ export class StatementCompiler {
     };
   }
 
-  private set(node: Extract<TemplateNode, { kind: 'set' }>): Exec {
+  private set(node: Extract<TemplateNode, { kind: 'set' }>): StatementClosure {
     const value = this.expressions.compile(node.value);
     const { operator, at, global } = node;
     const target = global ? globalTarget(node.target) : node.target;
     const globally = global && target.kind === 'name';
-    const store: Store = globally
+    const store: AssignmentClosure = globally
       ? (frame, evaluated) => void frame.machine.globals.set(target.name, evaluated)
       : this.expressions.store(target);
-    const before: Eval | undefined = operator && this.current(target, global);
+    const before: ExpressionClosure | undefined = operator && this.current(target, global);
     return (frame) => {
       const { machine } = frame;
       machine.step();
@@ -193,13 +193,13 @@ export class StatementCompiler {
       machine.at = at;
       store(
         frame,
-        augmented(operator, old, evaluated, machine, () => iterate(evaluated, machine)),
+        applyAugmentedAssignment(operator, old, evaluated, machine, () => collectIterable(evaluated, machine)),
       );
       return 'next';
     };
   }
 
-  private current(target: Target, global: boolean): Eval {
+  private current(target: AssignmentTarget, global: boolean): ExpressionClosure {
     if (target.kind === 'name') {
       const { name, at } = target;
       if (!global) return (frame) => localName(frame, name, at);
@@ -211,18 +211,18 @@ export class StatementCompiler {
       };
     }
     if (target.kind !== 'item')
-      throw syntaxFault('an augmented assignment needs a name or an item as its target', target.at);
+      throw templateSyntaxError('an augmented assignment needs a name or an item as its target', target.at);
     const [object, index] = [this.expressions.compile(target.object), this.expressions.compile(target.index)];
     return (frame) => {
       const evaluated = object(frame);
       const key = index(frame);
       frame.machine.at = target.at;
-      return itemOf(evaluated, key, frame.machine);
+      return getSubscript(evaluated, key, frame.machine);
     };
   }
 
-  private delete(targets: readonly Target[]): Exec {
-    const runs = targets.map((target): Exec => {
+  private delete(targets: readonly AssignmentTarget[]): StatementClosure {
+    const runs = targets.map((target): StatementClosure => {
       const { at } = target;
       if (target.kind === 'name') {
         return (frame) => {
@@ -233,7 +233,7 @@ export class StatementCompiler {
           return 'next';
         };
       }
-      if (target.kind !== 'item') throw syntaxFault('#del needs a name or an item as its target', at);
+      if (target.kind !== 'item') throw templateSyntaxError('#del needs a name or an item as its target', at);
       const [object, index] = [this.expressions.compile(target.object), this.expressions.compile(target.index)];
       return (frame) => {
         const evaluated = object(frame);
@@ -249,9 +249,9 @@ export class StatementCompiler {
     };
   }
 
-  private tryStatement(node: Extract<TemplateNode, { kind: 'try' }>, inLoop: boolean): Exec {
+  private tryStatement(node: Extract<TemplateNode, { kind: 'try' }>, inLoop: boolean): StatementClosure {
     if (node.handlers.length === 0 && node.last.length === 0) {
-      throw syntaxFault("'#try' without '#except' or '#finally'", node.at);
+      throw templateSyntaxError("'#try' without '#except' or '#finally'", node.at);
     }
     const body = this.body(node.body, inLoop);
     const otherwise = this.body(node.otherwise, inLoop);
@@ -261,7 +261,7 @@ export class StatementCompiler {
       name,
       body: this.body(inner, inLoop),
     }));
-    const guarded = (frame: Frame): Flow => {
+    const guarded = (frame: Frame): ControlFlow => {
       const { machine } = frame;
       try {
         const flow = body(frame);
@@ -269,9 +269,9 @@ export class StatementCompiler {
       } catch (error) {
         if (!(error instanceof PythonError)) throw error;
         error.offset ??= machine.at;
-        const handler = handlers.find(({ type }) => !type || catches(type(frame), error));
+        const handler = handlers.find(({ type }) => !type || matchesExceptClause(type(frame), error));
         if (!handler) throw error;
-        if (handler.name !== undefined) frame.locals.set(handler.name, exceptionOf(error));
+        if (handler.name !== undefined) frame.locals.set(handler.name, getExceptionValue(error));
         machine.handling.push(error);
         try {
           return handler.body(frame);
@@ -284,7 +284,7 @@ export class StatementCompiler {
     };
     if (node.last.length === 0) return guarded;
     return (frame) => {
-      let flow: Flow;
+      let flow: ControlFlow;
       try {
         flow = guarded(frame);
       } catch (error) {
@@ -303,7 +303,7 @@ export class StatementCompiler {
     };
   }
 
-  private raise(node: Extract<TemplateNode, { kind: 'raise' }>): Exec {
+  private raise(node: Extract<TemplateNode, { kind: 'raise' }>): StatementClosure {
     const value = node.value && this.expressions.compile(node.value);
     const message = node.message && this.expressions.compile(node.message);
     const { at } = node;
@@ -313,14 +313,16 @@ export class StatementCompiler {
       if (message && evaluated instanceof Callable)
         evaluated = evaluated.call({ positional: [message(frame)], named: new Map() }, machine);
       machine.at = at;
-      if (evaluated !== undefined) throw raised(evaluated);
+      if (evaluated !== undefined) throw toRaisedError(evaluated);
       const handled = machine.handling.at(-1);
-      throw handled instanceof Fault ? handled : new PythonError('RuntimeError', 'No active exception to reraise');
+      throw handled instanceof InterpreterError
+        ? handled
+        : new PythonError('RuntimeError', 'No active exception to reraise');
     };
   }
 
   /** Compiles a top-level `#def`, which has its own variables and by default returns the text that it writes. */
-  method(definition: Definition): (frame: Frame) => Callable {
+  method(definition: FunctionDefinition): (frame: Frame) => Callable {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
@@ -331,7 +333,7 @@ export class StatementCompiler {
         machine.enter();
         const frame: Frame = {
           machine,
-          locals: bind(name, bound, args, true),
+          locals: bindArguments(name, bound, args, true),
           parent: undefined,
           out: machine.output(),
           returned: null,
@@ -346,7 +348,7 @@ export class StatementCompiler {
   }
 
   /** Compiles a nested `#def`, which shares the variables and output of the enclosing function. */
-  private closure(definition: Definition): Exec {
+  private closure(definition: FunctionDefinition): StatementClosure {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
@@ -355,9 +357,15 @@ export class StatementCompiler {
       const { machine, out } = outer;
       const callable = new Callable(name, (args) => {
         machine.enter();
-        const frame: Frame = { machine, locals: bind(name, bound, args, false), parent: outer, out, returned: null };
+        const frame: Frame = {
+          machine,
+          locals: bindArguments(name, bound, args, false),
+          parent: outer,
+          out,
+          returned: null,
+        };
         try {
-          if (body(frame) === 'stop') throw unsupported('#stop in a nested function');
+          if (body(frame) === 'stop') throw unsupportedConstructError('#stop in a nested function');
           return frame.returned;
         } finally {
           machine.leave();
@@ -370,24 +378,24 @@ export class StatementCompiler {
 }
 
 /** Rewrites the target of `#set global $d['k']`, so that `d` is also looked up among the globals. */
-function globalTarget(target: Target): Target {
+function globalTarget(target: AssignmentTarget): AssignmentTarget {
   if (target.kind !== 'item' || target.object.kind !== 'name') return target;
   return { ...target, object: { ...target.object, search: true } };
 }
 
 /** Reads the target of an augmented assignment, which must be a local variable, as in Python. */
-function localName(frame: Frame, name: string, at: number): Value {
+function localName(frame: Frame, name: string, at: number): PyValue {
   const evaluated = frame.locals.get(name);
   if (evaluated !== undefined) return evaluated;
   frame.machine.at = at;
-  if (frame.machine.bareNames) return plainName(frame, name);
+  if (frame.machine.bareNames) return resolvePythonName(frame, name);
   throw new PythonError(
     'UnboundLocalError',
     `cannot access local variable '${name}' where it is not associated with a value`,
   );
 }
 
-function counter(times: number): () => Value | undefined {
+function counter(times: number): () => PyValue | undefined {
   let i = 0;
   return () => (i < times ? i++ : undefined);
 }

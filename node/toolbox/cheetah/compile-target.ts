@@ -1,13 +1,13 @@
 /** Compiles assignment targets: names, items, attributes and unpacking. */
 
-import type { ExpressionCompiler, Store } from './compile-expression.js';
-import { unsupported, valueError } from './errors.js';
-import { iterate } from './iterate.js';
+import type { AssignmentClosure, ExpressionCompiler } from './compile-expression.js';
+import { unsupportedConstructError, valueError } from './errors.js';
+import { collectIterable } from './iterate.js';
 import { storeItem } from './subscript.js';
-import type { Target } from './syntax.js';
+import type { AssignmentTarget } from './syntax.js';
 import { TemplateObject, typeName } from './values.js';
 
-export function compileTarget(target: Target, compiler: ExpressionCompiler): Store {
+export function compileTarget(target: AssignmentTarget, compiler: ExpressionCompiler): AssignmentClosure {
   const { at } = target;
   switch (target.kind) {
     case 'name': {
@@ -31,7 +31,7 @@ export function compileTarget(target: Target, compiler: ExpressionCompiler): Sto
         const container = object(frame);
         frame.machine.at = at;
         if (container instanceof TemplateObject && container.assign(target.name, value)) return;
-        throw unsupported(`setting the attribute '${target.name}' of a ${typeName(container)}`);
+        throw unsupportedConstructError(`setting the attribute '${target.name}' of a ${typeName(container)}`);
       };
     }
     case 'star':
@@ -41,7 +41,10 @@ export function compileTarget(target: Target, compiler: ExpressionCompiler): Sto
   }
 }
 
-function unpack({ targets, at }: Extract<Target, { kind: 'unpack' }>, compiler: ExpressionCompiler): Store {
+function unpack(
+  { targets, at }: Extract<AssignmentTarget, { kind: 'unpack' }>,
+  compiler: ExpressionCompiler,
+): AssignmentClosure {
   const stores = targets.map((target) => compileTarget(target, compiler));
   const star = targets.findIndex(({ kind }) => kind === 'star');
   const count = targets.length;
@@ -49,7 +52,7 @@ function unpack({ targets, at }: Extract<Target, { kind: 'unpack' }>, compiler: 
     const { machine } = frame;
     machine.step(count);
     machine.at = at;
-    const items = iterate(value, machine);
+    const items = collectIterable(value, machine);
     if (items.length < (star < 0 ? count : count - 1)) {
       const least = star < 0 ? `expected ${count}` : `expected at least ${count - 1}`;
       throw valueError(`not enough values to unpack (${least}, got ${items.length})`);

@@ -4,7 +4,7 @@
  */
 
 /** Returns `x * 10 ** digits` rounded to an integer, ties to even. `x` must be finite and non-negative. */
-export function scaled(x: number, digits: number): bigint {
+export function scaleAndRoundHalfEven(x: number, digits: number): bigint {
   const [mantissa, exponent] = split(x);
   let numerator = digits >= 0 ? mantissa * 10n ** BigInt(digits) : mantissa;
   let denominator = digits >= 0 ? 1n : 10n ** BigInt(-digits);
@@ -25,8 +25,8 @@ function split(x: number): [mantissa: bigint, exponent: number] {
 }
 
 /** Formats a finite, non-negative number like `%.{digits}f`. */
-export function fixedText(x: number, digits: number): string {
-  const text = scaled(x, digits)
+export function formatFloatFixed(x: number, digits: number): string {
+  const text = scaleAndRoundHalfEven(x, digits)
     .toString()
     .padStart(digits + 1, '0');
   return digits === 0 ? text : `${text.slice(0, -digits)}.${text.slice(-digits)}`;
@@ -36,7 +36,7 @@ export function fixedText(x: number, digits: number): string {
 function significant(x: number, digits: number): { text: string; exponent: number } {
   if (x === 0) return { text: '0'.repeat(digits + 1), exponent: 0 };
   const exponent = Number(x.toExponential().split('e')[1]);
-  const text = scaled(x, digits - exponent).toString();
+  const text = scaleAndRoundHalfEven(x, digits - exponent).toString();
   return text.length > digits + 1 ? { text: text.slice(0, -1), exponent: exponent + 1 } : { text, exponent };
 }
 
@@ -45,13 +45,13 @@ function exponentText(exponent: number): string {
 }
 
 /** Formats a finite, non-negative number like `%.{digits}e`. */
-export function exponentialText(x: number, digits: number): string {
+export function formatFloatExponential(x: number, digits: number): string {
   const { text, exponent } = significant(x, digits);
   return `${text[0]}${digits > 0 ? `.${text.slice(1)}` : ''}${exponentText(exponent)}`;
 }
 
 /** Formats a number like `%.{precision}g`. `keep` retains trailing zeros, like the `#` flag. */
-export function generalText(x: number, precision: number, keep = false): string {
+export function formatFloatGeneral(x: number, precision: number, keep = false): string {
   const { text, exponent } = significant(x, precision - 1);
   const trim = (digits: string) => (keep || !digits.includes('.') ? digits : digits.replace(/\.?0+$/, ''));
   if (exponent < -4 || exponent >= precision) {
@@ -67,14 +67,14 @@ export function generalText(x: number, precision: number, keep = false): string 
  * Formats a float like `repr`, with the shortest digits that round-trip. `short` uses at most twelve, like Python 2's
  * `str`.
  */
-export function floatText(value: number, short = false): string {
+export function formatPythonFloat(value: number, short = false): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   const size = Math.abs(value);
   if (size === 0) return `${sign}0.0`;
   if (short) {
-    const text = generalText(size, 12);
+    const text = formatFloatGeneral(size, 12);
     return sign + (/[.e]/.test(text) ? text : `${text}.0`);
   }
   const [mantissa = '0', power = '0'] = size.toExponential().split('e');

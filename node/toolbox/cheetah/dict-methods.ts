@@ -1,27 +1,27 @@
 /** The methods of dictionaries, OrderedDict, defaultdict and Counter. */
-import { chargeKey, compare } from './compare.js';
+import { chargeKeySteps, compare } from './compare.js';
 import { typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { type Method, type Methods, registrar, wholeOf } from './functions.js';
-import { iterate, iterator } from './iterate.js';
+import { createMethodRegistrar, expectPyInt, type Method, type PyMethodTable } from './functions.js';
+import { collectIterable, iterator } from './iterate.js';
 import {
-  type Arguments,
+  type CallArguments,
   Dict,
   DictView,
-  firstOf,
-  type Meter,
+  type EvaluationMeter,
+  firstDefined,
+  isTruthy,
+  MEMORY_WEIGHT,
   PyIterator,
-  plain,
-  truth,
-  type Value,
-  WEIGHT,
+  type PyValue,
+  toPlainValue,
 } from './values.js';
 
 const table = new Map<string, Method<Dict>>();
-const method = registrar(table);
+const method = createMethodRegistrar(table);
 
 /** Returns a dictionary's keys, values or items: a view in Python 3, a list in Python 2. */
-function view(self: Dict, kind: 'keys' | 'values' | 'items', meter: Meter): Value {
+function view(self: Dict, kind: 'keys' | 'values' | 'items', meter: EvaluationMeter): PyValue {
   if (meter.python === 3) return new DictView(kind, self);
   meter.size(self.size);
   return self[kind]();
@@ -33,15 +33,15 @@ for (const kind of ['keys', 'values', 'items'] as const) {
   method(`view${kind}`, '', (self) => new DictView(kind, self));
 }
 method('get', 'key default?', (self, [key = null, otherwise = null], meter) => {
-  chargeKey(key, meter);
-  return firstOf(self.get(key), otherwise) as Value;
+  chargeKeySteps(key, meter);
+  return firstDefined(self.get(key), otherwise) as PyValue;
 });
 method('has_key', 'key', (self, [key = null], meter) => {
-  chargeKey(key, meter);
+  chargeKeySteps(key, meter);
   return self.has(key);
 });
 method('copy', '', (self, _, meter) => {
-  meter.size(self.size, WEIGHT.entry);
+  meter.size(self.size, MEMORY_WEIGHT.entry);
   const copy = new Dict(self.entries.values());
   copy.kind = self.kind;
   copy.missing = self.missing;
@@ -52,7 +52,7 @@ method('clear', '', (self) => {
   return null;
 });
 method('setdefault', 'key default?', (self, [key = null, otherwise = null], meter) => {
-  chargeKey(key, meter);
+  chargeKeySteps(key, meter);
   const existing = self.get(key);
   if (existing !== undefined) return existing;
   meter.fits(self.size + 1);
@@ -60,7 +60,7 @@ method('setdefault', 'key default?', (self, [key = null, otherwise = null], mete
   return otherwise;
 });
 method('pop', 'key default?', (self, [key = null, otherwise]) => {
-  const existing = firstOf(self.get(key), otherwise);
+  const existing = firstDefined(self.get(key), otherwise);
   if (existing === undefined) throw keyError(key);
   self.delete(key);
   return existing;
@@ -68,7 +68,7 @@ method('pop', 'key default?', (self, [key = null, otherwise]) => {
 method('popitem', 'last?', (self, [last], meter) => {
   meter.step(Math.ceil(self.size / 20));
   const items = self.items();
-  const item = truth(last ?? true) ? items.at(-1) : items[0];
+  const item = isTruthy(last ?? true) ? items.at(-1) : items[0];
   if (!item) throw keyError('popitem(): dictionary is empty');
   self.delete(item.items[0] ?? null);
   return item;
@@ -78,45 +78,45 @@ method('move_to_end', 'key last?', (self, [key = null, last], meter) => {
   const value = self.get(key);
   if (value === undefined) throw keyError(key);
   self.delete(key);
-  const others = truth(last ?? true) ? [] : [...self.entries];
+  const others = isTruthy(last ?? true) ? [] : [...self.entries];
   if (others.length > 0) self.entries.clear();
   self.set(key, value);
   for (const [inner, entry] of others) self.entries.set(inner, entry);
   return null;
 });
 table.set('update', (self, args, meter) => {
-  update(self, args, meter);
+  updateDict(self, args, meter);
   return null;
 });
 method('most_common', 'n?', (self, [count], meter) => {
-  meter.size(self.size, WEIGHT.entry);
+  meter.size(self.size, MEMORY_WEIGHT.entry);
   meter.step(Math.ceil(self.size * Math.log2(self.size + 1)));
   const items = self.items();
   items.sort((a, b) => compare(b.items[1] ?? null, a.items[1] ?? null, meter));
-  return count === undefined || count === null ? items : items.slice(0, wholeOf(count, 'most_common()'));
+  return count === undefined || count === null ? items : items.slice(0, expectPyInt(count, 'most_common()'));
 });
 method('elements', '', (self, _, meter) => {
-  const all: Value[] = [];
+  const all: PyValue[] = [];
   for (const [key, count] of self.entries.values()) {
-    const times = wholeOf(count, 'elements()');
+    const times = expectPyInt(count, 'elements()');
     meter.size(all.length + Math.max(0, times));
     for (let i = 0; i < times; i++) all.push(key);
   }
   return all;
 });
 
-/** Implements `dict(…)` and `update(…)`: adds a mapping or pairs, then the keyword arguments. */
-export function update(self: Dict, { positional, named }: Arguments, meter: Meter): void {
+/** Implements `dict(…)` and `updateDict(…)`: adds a mapping or pairs, then the keyword arguments. */
+export function updateDict(self: Dict, { positional, named }: CallArguments, meter: EvaluationMeter): void {
   if (positional.length > 1) throw typeError(`expected at most 1 argument, got ${positional.length}`);
-  const source = positional[0] === undefined ? null : plain(positional[0]);
+  const source = positional[0] === undefined ? null : toPlainValue(positional[0]);
   if (self.kind === 'Counter' && !(source instanceof Dict) && source !== null) {
-    for (const item of iterate(source, meter)) self.set(item, wholeOf(self.get(item) ?? 0, 'Counter') + 1);
+    for (const item of collectIterable(source, meter)) self.set(item, expectPyInt(self.get(item) ?? 0, 'Counter') + 1);
   } else if (source instanceof Dict) {
-    meter.size(self.size + source.size, WEIGHT.entry);
+    meter.size(self.size + source.size, MEMORY_WEIGHT.entry);
     for (const [key, value] of source.entries.values()) self.set(key, value);
   } else if (positional[0] !== undefined) {
-    for (const [index, pair] of iterate(source, meter).entries()) {
-      const items = iterate(pair, meter);
+    for (const [index, pair] of collectIterable(source, meter).entries()) {
+      const items = collectIterable(pair, meter);
       if (items.length !== 2) {
         throw valueError(`dictionary update sequence element #${index} has length ${items.length}; 2 is required`);
       }
@@ -126,4 +126,4 @@ export function update(self: Dict, { positional, named }: Arguments, meter: Mete
   for (const [key, value] of named) self.set(key, value);
 }
 
-export const DICT_METHODS = table as unknown as Methods<never>;
+export const DICT_METHODS = table as unknown as PyMethodTable<never>;

@@ -1,12 +1,12 @@
 /** Parses Cheetah's `#directives` and adds their nodes to the syntax tree. */
 import type { BlockName } from './blocks.js';
-import { syntaxFault, unsupported } from './errors.js';
+import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import { Lexer } from './lexer.js';
 import type { TemplateParser } from './parser.js';
 import { readAssignment, readStatement } from './simple-statement.js';
-import type { Definition, Expression, Handler, Import, TemplateNode } from './syntax.js';
+import type { ExceptClause, Expression, FunctionDefinition, Import, TemplateNode } from './syntax.js';
 
 const UNSUPPORTED: ReadonlySet<string> = new Set([
   ...['@', 'arg', 'attr', 'block', 'breakpoint', 'cache', 'call', 'capture', 'closure', 'compiler'],
@@ -36,7 +36,7 @@ const KNOWN: ReadonlySet<string> = new Set([
 export const DIRECTIVES: ReadonlySet<string> = new Set([...KNOWN, ...UNSUPPORTED]);
 const ENDINGS = ['def', 'while', 'for', 'if', 'try', 'repeat', 'unless'] as const;
 
-export class Directives {
+export class DirectiveParser {
   readonly imports: Import[] = [];
   /**
    * Offset of the current directive. `clear` is whether only whitespace precedes it; `firstLineEnd` is the end of its
@@ -73,7 +73,7 @@ export class Directives {
   }
 
   read(word: string, at: number): void {
-    if (UNSUPPORTED.has(word)) throw unsupported(`the directive #${word}`, at);
+    if (UNSUPPORTED.has(word)) throw unsupportedConstructError(`the directive #${word}`, at);
     const { template } = this;
     this.at = at;
     this.clear = template.clearBefore(at);
@@ -129,7 +129,7 @@ export class Directives {
     template.skipBlanks(1);
     template.runLine(end, at);
     if (template.blocks.depth !== depth) {
-      throw syntaxFault('a directive that is opened in a one-line directive must be closed there', at);
+      throw templateSyntaxError('a directive that is opened in a one-line directive must be closed there', at);
     }
     template.blocks.leave();
   }
@@ -193,7 +193,7 @@ export class Directives {
   private continuation(word: 'else' | 'elif' | 'except' | 'finally'): void {
     const { template, at } = this;
     let test: Expression | undefined;
-    let handler: Handler | undefined;
+    let handler: ExceptClause | undefined;
     template.skipBlanks();
     if (word === 'elif') test = this.expression((parser) => parser.parse());
     else if (word === 'else') {
@@ -214,9 +214,9 @@ export class Directives {
     }
   }
 
-  private handler(): Handler {
+  private handler(): ExceptClause {
     const { context } = this.template;
-    return this.expression((parser, lexer): Handler => {
+    return this.expression((parser, lexer): ExceptClause => {
       if (lexer.peek().kind === 'end' || lexer.isOperator(':')) return { type: undefined, name: undefined, body: [] };
       const type = parser.expression();
       const named = lexer.acceptWord('as') || (context.python === 2 && lexer.accept(','));
@@ -232,7 +232,7 @@ export class Directives {
     const name = ENDINGS.find((ending) => template.source.startsWith(ending, template.position));
     if (!name) {
       const found = /^[A-Za-z-]*/.exec(template.source.slice(template.position, template.position + 30))?.[0];
-      throw syntaxFault(`'#end ${found}' does not name a block directive`, at);
+      throw templateSyntaxError(`'#end ${found}' does not name a block directive`, at);
     }
     this.skipRest();
     this.finish();
@@ -248,7 +248,7 @@ export class Directives {
   private definition(): void {
     const { template, at } = this;
     const { blocks, context } = template;
-    const head = this.expression((parser, lexer): Definition => {
+    const head = this.expression((parser, lexer): FunctionDefinition => {
       const name = lexer.takeName('the name of the function');
       context.make(name);
       if (!lexer.isOperator('(')) return { name, parameters: [], body: [], at };
@@ -288,7 +288,7 @@ export class Directives {
     const scope = /(local|global|module)[ \t\f]+(?=[$A-Za-z_(])/y;
     scope.lastIndex = template.position;
     const found = scope.exec(template.source);
-    if (found?.[1] === 'module') throw unsupported('#set module', at);
+    if (found?.[1] === 'module') throw unsupportedConstructError('#set module', at);
     if (found) template.position += found[0].length;
     const global = found?.[1] === 'global';
     const node = this.expression((parser, lexer) => readAssignment(parser, lexer, { at, global }));
@@ -336,7 +336,7 @@ export class Directives {
     const ending = /(?<!\\)#end[ \t\f]+raw[ \t\f]*/g;
     ending.lastIndex = start;
     const found = ending.exec(source);
-    if (!found || found.index >= template.limit) throw syntaxFault("'#raw' without '#end raw'", this.at);
+    if (!found || found.index >= template.limit) throw templateSyntaxError("'#raw' without '#end raw'", this.at);
     const clear = template.clearBefore(found.index);
     const lineStart = Math.max(source.lastIndexOf('\n', found.index), source.lastIndexOf('\r', found.index)) + 1;
     const text = source.slice(start, clear ? Math.max(start, lineStart) : found.index);
@@ -360,7 +360,7 @@ export class Directives {
     const { template, at } = this;
     const end = template.lineEnd(template.position);
     const name = template.source.slice(template.position, end).trim();
-    if (!/^(?:utf-?8|ascii|us-ascii)$/i.test(name)) throw unsupported(`#encoding ${name}`, at);
+    if (!/^(?:utf-?8|ascii|us-ascii)$/i.test(name)) throw unsupportedConstructError(`#encoding ${name}`, at);
     template.position = Math.min(template.nextLine(template.position), template.limit);
   }
 
@@ -383,7 +383,7 @@ export class Directives {
       case 'include':
         return this.expression((parser, lexer): TemplateNode => {
           const raw = lexer.acceptWord('raw');
-          if (!lexer.acceptWord('source')) throw unsupported('the directive #include', at);
+          if (!lexer.acceptWord('source')) throw unsupportedConstructError('the directive #include', at);
           lexer.expect('=', "after 'source'");
           return { kind: raw ? 'print' : 'include', value: parser.parse(), at };
         });

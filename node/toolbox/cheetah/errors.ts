@@ -3,7 +3,7 @@
  * class, which node/toolbox translates.
  */
 
-export type TemplateFault =
+export type TemplateErrorKind =
   /** Valid Cheetah or Python that this interpreter does not implement. Detected at compile time where possible. */
   | 'unsupported'
   | 'syntax'
@@ -17,7 +17,7 @@ export type TemplateFault =
 
 export class TemplateError extends Error {
   constructor(
-    readonly fault: TemplateFault,
+    readonly fault: TemplateErrorKind,
     readonly reason: string,
     readonly file: string,
     /** The 1-based line number. */
@@ -39,10 +39,10 @@ export class TemplateError extends Error {
   }
 }
 
-/** An internal error without a file and line. `located` converts it to a `TemplateError`. */
-export class Fault extends Error {
+/** An internal error without a file and line. `withTemplateLocation` converts it to a `TemplateError`. */
+export class InterpreterError extends Error {
   constructor(
-    readonly fault: TemplateFault,
+    readonly fault: TemplateErrorKind,
     readonly reason: string,
     /** Offset in the source, when known. */
     public offset?: number,
@@ -53,14 +53,14 @@ export class Fault extends Error {
 }
 
 /** A Python exception, which `#try` and `#except` can catch. */
-export class PythonError extends Fault {
+export class PythonError extends InterpreterError {
   constructor(
     /** The name of the exception class (see exceptions.ts). */
     readonly type: string,
     reason: string,
     /** The Python exception object, once the template has raised or caught it. */
     public value?: object,
-    fault?: TemplateFault,
+    fault?: TemplateErrorKind,
   ) {
     super(fault ?? (MISSING.has(type) ? 'missing' : 'type'), reason);
     this.name = 'PythonError';
@@ -74,12 +74,13 @@ export const valueError = (reason: string) => new PythonError('ValueError', reas
 export const attributeError = (reason: string) => new PythonError('AttributeError', reason);
 export const indexError = (reason: string) => new PythonError('IndexError', reason);
 export const overflowError = (reason: string) => new PythonError('OverflowError', reason);
-export const limitFault = (reason: string) => new Fault('limit', reason);
-export const unsupported = (what: string, offset?: number) => new Fault('unsupported', what, offset);
-export const syntaxFault = (reason: string, offset?: number) => new Fault('syntax', reason, offset);
+export const interpreterLimitError = (reason: string) => new InterpreterError('limit', reason);
+export const unsupportedConstructError = (what: string, offset?: number) =>
+  new InterpreterError('unsupported', what, offset);
+export const templateSyntaxError = (reason: string, offset?: number) => new InterpreterError('syntax', reason, offset);
 
 /** The file and line where a template starts. */
-export interface Place {
+export interface TemplateLocation {
   file: string;
   /** Line of the template's first character, from 1. */
   line: number;
@@ -89,9 +90,9 @@ const SOURCE_LINE_MAX = 200;
 
 function errorAt(
   source: string,
-  place: Place,
+  place: TemplateLocation,
   offset: number,
-  fault: TemplateFault,
+  fault: TemplateErrorKind,
   reason: string,
   pythonType?: string,
 ): TemplateError {
@@ -107,11 +108,11 @@ function errorAt(
 }
 
 /** Runs `work` and converts interpreter errors to a located `TemplateError`. `at` returns the current source offset. */
-export function located<T>(source: string, place: Place, at: () => number, work: () => T): T {
+export function withTemplateLocation<T>(source: string, place: TemplateLocation, at: () => number, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    if (error instanceof Fault) {
+    if (error instanceof InterpreterError) {
       const type = error instanceof PythonError ? error.type : undefined;
       const reason = type === undefined ? error.reason : error.reason === '' ? type : `${type}: ${error.reason}`;
       throw errorAt(source, place, error.offset ?? at(), error.fault, reason, type);

@@ -1,7 +1,7 @@
 /** Python's exceptions: their classes, the objects, and how the interpreter's own errors become them. */
 import { PythonError, typeError } from './errors.js';
 import { repr, str } from './text.js';
-import { Callable, PyObject, plain, Tuple, type Value } from './values.js';
+import { Callable, PyObject, type PyValue, Tuple, toPlainValue } from './values.js';
 
 /** Maps each exception class to its base class. */
 const PARENTS: ReadonlyMap<string, string> = new Map([
@@ -39,7 +39,7 @@ const PARENTS: ReadonlyMap<string, string> = new Map([
   ['error', 'Exception'],
 ]);
 
-export function derives(type: string, from: string): boolean {
+export function isExceptionSubclass(type: string, from: string): boolean {
   for (let name: string | undefined = type; name !== undefined; name = PARENTS.get(name)) {
     if (name === from) return true;
   }
@@ -49,7 +49,7 @@ export function derives(type: string, from: string): boolean {
 export class ExceptionValue extends PyObject {
   constructor(
     readonly typeName: string,
-    readonly args: readonly Value[],
+    readonly args: readonly PyValue[],
   ) {
     super();
   }
@@ -62,7 +62,7 @@ export class ExceptionValue extends PyObject {
   override repr(): string {
     return `${this.typeName}(${this.args.map((arg) => repr(arg)).join(', ')})`;
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     if (name === 'args') return new Tuple(this.args);
     return name === 'message' ? (this.args[0] ?? '') : undefined;
   }
@@ -76,13 +76,13 @@ export const EXCEPTIONS: ReadonlyMap<string, Callable> = new Map(
 );
 
 /** Creates a `KeyError` whose argument is the missing key. */
-export function keyError(given: Value): PythonError {
-  const key = plain(given);
+export function keyError(given: PyValue): PythonError {
+  const key = toPlainValue(given);
   return new PythonError('KeyError', repr(key), new ExceptionValue('KeyError', [key]));
 }
 
 /** Returns the Python exception object of a caught error, creating it on first use. */
-export function exceptionOf(error: PythonError): ExceptionValue {
+export function getExceptionValue(error: PythonError): ExceptionValue {
   if (error.value instanceof ExceptionValue) return error.value;
   const exception = new ExceptionValue(error.type, [error.reason]);
   error.value = exception;
@@ -90,7 +90,7 @@ export function exceptionOf(error: PythonError): ExceptionValue {
 }
 
 /** Converts the operand of `#raise` into the error to throw. */
-export function raised(value: Value): PythonError {
+export function toRaisedError(value: PyValue): PythonError {
   const exception =
     value instanceof Callable && EXCEPTIONS.get(value.name) === value ? new ExceptionValue(value.name, []) : value;
   if (!(exception instanceof ExceptionValue)) throw typeError('exceptions must derive from BaseException');
@@ -98,12 +98,12 @@ export function raised(value: Value): PythonError {
 }
 
 /** Whether `#except types` catches the error. */
-export function catches(types: Value, error: PythonError): boolean {
+export function matchesExceptClause(types: PyValue, error: PythonError): boolean {
   const all = types instanceof Tuple ? types.items : [types];
   return all.some((one) => {
     if (!(one instanceof Callable) || EXCEPTIONS.get(one.name) !== one) {
       throw typeError('catching classes that do not inherit from BaseException is not allowed');
     }
-    return derives(error.type, one.name);
+    return isExceptionSubclass(error.type, one.name);
   });
 }

@@ -2,11 +2,19 @@
  * Parses Python expressions, allowing `$name` wherever a name is valid. Unsupported syntax is rejected at compile time.
  * Atoms are parsed in atoms.ts.
  */
-import { type AtomHost, Atoms } from './atoms.js';
+import { AtomParser, type AtomParserHost } from './atoms.js';
 import type { ParseContext } from './context.js';
-import { limitFault, syntaxFault, unsupported } from './errors.js';
+import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
 import type { Lexer } from './lexer.js';
-import type { Argument, BinaryOperator, Clause, Comparison, Expression, Parameter, Target } from './syntax.js';
+import type {
+  Argument,
+  AssignmentTarget,
+  BinaryOperator,
+  ComparisonOperator,
+  ComprehensionClause,
+  Expression,
+  Parameter,
+} from './syntax.js';
 
 const DEPTH_MAX = 100;
 const CLAUSES_MAX = 20;
@@ -26,15 +34,15 @@ const PRECEDENCE: ReadonlyMap<string, number> = new Map([
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=']);
 const CLOSERS: ReadonlySet<string> = new Set([')', ']', '}', ':', '=', ';']);
 
-export class ExpressionParser implements AtomHost {
+export class ExpressionParser implements AtomParserHost {
   private depth = 0;
-  private readonly atoms: Atoms;
+  private readonly atoms: AtomParser;
 
   constructor(
     readonly lexer: Lexer,
     readonly context: ParseContext,
   ) {
-    this.atoms = new Atoms(this);
+    this.atoms = new AtomParser(this);
   }
 
   over(lexer: Lexer): ExpressionParser {
@@ -48,7 +56,7 @@ export class ExpressionParser implements AtomHost {
 
   tupleFrom(first: Expression): Expression {
     if (!this.lexer.isOperator(',')) {
-      if (first.kind === 'star') throw syntaxFault("can't use a starred expression here", first.at);
+      if (first.kind === 'star') throw templateSyntaxError("can't use a starred expression here", first.at);
       return first;
     }
     const items = [first];
@@ -89,10 +97,11 @@ export class ExpressionParser implements AtomHost {
   }
 
   /** Parses the target of an assignment or a `for` loop. */
-  parseTarget(): Target {
+  parseTarget(): AssignmentTarget {
     const first = this.oneTarget();
     if (!this.lexer.isOperator(',')) {
-      if (first.kind === 'star') throw syntaxFault('starred assignment target must be in a list or tuple', first.at);
+      if (first.kind === 'star')
+        throw templateSyntaxError('starred assignment target must be in a list or tuple', first.at);
       return first;
     }
     const targets = [first];
@@ -101,12 +110,12 @@ export class ExpressionParser implements AtomHost {
       targets.push(this.oneTarget());
     }
     if (targets.filter(({ kind }) => kind === 'star').length > 1) {
-      throw syntaxFault('multiple starred expressions in assignment', first.at);
+      throw templateSyntaxError('multiple starred expressions in assignment', first.at);
     }
     return { kind: 'unpack', targets, at: first.at };
   }
 
-  private oneTarget(): Target {
+  private oneTarget(): AssignmentTarget {
     const token = this.lexer.peek();
     if (this.lexer.accept('*')) return { kind: 'star', target: this.oneTarget(), at: token.start };
     if (token.kind === 'operator' && (token.text === '(' || token.text === '[')) {
@@ -125,7 +134,7 @@ export class ExpressionParser implements AtomHost {
     if (expression.kind === 'attribute') {
       return { kind: 'attribute', object: expression.object, name: expression.name, at };
     }
-    throw unsupported('assignment to anything but a name, an item or an attribute', token.start);
+    throw unsupportedConstructError('assignment to anything but a name, an item or an attribute', token.start);
   }
 
   private endsHere(): boolean {
@@ -135,7 +144,7 @@ export class ExpressionParser implements AtomHost {
 
   private deeper<T>(at: number, work: () => T): T {
     if (++this.depth > DEPTH_MAX) {
-      const fault = limitFault(`an expression nested more than ${DEPTH_MAX} levels deep`);
+      const fault = interpreterLimitError(`an expression nested more than ${DEPTH_MAX} levels deep`);
       fault.offset = at;
       throw fault;
     }
@@ -172,13 +181,13 @@ export class ExpressionParser implements AtomHost {
       const spread = this.lexer.accept('**') ? 2 : this.lexer.accept('*') ? 1 : 0;
       const name = this.lexer.takeName('the name of a parameter');
       if (parameters.some((other) => other.name === name)) {
-        throw syntaxFault(`duplicate argument '${name}' in function definition`, at);
+        throw templateSyntaxError(`duplicate argument '${name}' in function definition`, at);
       }
       this.context.make(name);
       const initial = spread === 0 && this.lexer.accept('=') ? initialValue() : undefined;
       if (initial === undefined && spread === 0 && parameters.some((other) => other.initial)) {
         if (!parameters.some((other) => other.spread > 0)) {
-          throw syntaxFault('non-default argument follows default argument', at);
+          throw templateSyntaxError('non-default argument follows default argument', at);
         }
       }
       parameters.push({ name, initial, spread });
@@ -211,24 +220,24 @@ export class ExpressionParser implements AtomHost {
 
   private comparison(): Expression {
     const first = this.binary(1);
-    const rest: { operator: Comparison; right: Expression }[] = [];
+    const rest: { operator: ComparisonOperator; right: Expression }[] = [];
     for (let operator = this.comparisonOperator(); operator; operator = this.comparisonOperator()) {
       rest.push({ operator, right: this.binary(1) });
     }
     return rest.length === 0 ? first : { kind: 'compare', first, rest, at: first.at };
   }
 
-  private comparisonOperator(): Comparison | undefined {
+  private comparisonOperator(): ComparisonOperator | undefined {
     const token = this.lexer.peek();
     if (token.kind === 'operator') {
       if (token.text === '<>') {
-        if (this.context.python === 3) throw unsupported("the operator '<>' (write !=)", token.start);
+        if (this.context.python === 3) throw unsupportedConstructError("the operator '<>' (write !=)", token.start);
         this.lexer.take();
         return '!=';
       }
       if (!COMPARISONS.has(token.text)) return undefined;
       this.lexer.take();
-      return token.text as Comparison;
+      return token.text as ComparisonOperator;
     }
     if (this.lexer.acceptWord('in')) return 'in';
     if (this.lexer.acceptWord('is')) return this.lexer.acceptWord('not') ? 'is not' : 'is';
@@ -242,7 +251,8 @@ export class ExpressionParser implements AtomHost {
     while (true) {
       const token = this.lexer.peek();
       if (token.kind !== 'operator') return left;
-      if (token.text === '@' || token.text === ':=') throw unsupported(`the operator '${token.text}'`, token.start);
+      if (token.text === '@' || token.text === ':=')
+        throw unsupportedConstructError(`the operator '${token.text}'`, token.start);
       const level = PRECEDENCE.get(token.text);
       if (level === undefined || level < least) return left;
       this.lexer.take();
@@ -269,10 +279,11 @@ export class ExpressionParser implements AtomHost {
   }
 
   /** Parses the `for x in y if z …` clauses of a comprehension. */
-  clauses(): Clause[] {
-    const clauses: Clause[] = [];
+  clauses(): ComprehensionClause[] {
+    const clauses: ComprehensionClause[] = [];
     while (this.lexer.acceptWord('for')) {
-      if (clauses.length === CLAUSES_MAX) throw limitFault(`a comprehension with more than ${CLAUSES_MAX} 'for'`);
+      if (clauses.length === CLAUSES_MAX)
+        throw interpreterLimitError(`a comprehension with more than ${CLAUSES_MAX} 'for'`);
       const target = this.parseTarget();
       this.lexer.expectWord('in');
       const source = this.or();

@@ -1,23 +1,33 @@
 /** Binds call arguments to parameters, for both template-defined and built-in functions. */
 import { typeError } from './errors.js';
-import { type Arguments, Callable, Dict, firstOf, type Meter, plain, Tuple, typeName, type Value } from './values.js';
+import {
+  type CallArguments,
+  Callable,
+  Dict,
+  type EvaluationMeter,
+  firstDefined,
+  type PyValue,
+  Tuple,
+  toPlainValue,
+  typeName,
+} from './values.js';
 
 export interface BoundParameter {
   name: string;
   /** The default value. Undefined if the argument is required. */
-  initial: Value | undefined;
+  initial: PyValue | undefined;
   /** Number of leading stars: 1 for `*name`, 2 for `**name`. */
   spread: 0 | 1 | 2;
 }
 
 /** Binds a call's arguments to local variables. `loose` ignores unknown keywords, as Cheetah's `#def` functions do. */
-export function bind(
+export function bindArguments(
   name: string,
   parameters: readonly BoundParameter[],
-  { positional, named }: Arguments,
+  { positional, named }: CallArguments,
   loose: boolean,
-): Map<string, Value> {
-  const locals = new Map<string, Value>();
+): Map<string, PyValue> {
+  const locals = new Map<string, PyValue>();
   const rest = new Map(named);
   let used = 0;
   const missing: string[] = [];
@@ -34,7 +44,7 @@ export function bind(
         throw typeError(`${name}() got multiple values for argument '${parameter.name}'`);
       }
       rest.delete(parameter.name);
-      const value = firstOf(given, byName, parameter.initial);
+      const value = firstDefined(given, byName, parameter.initial);
       if (value === undefined) missing.push(`'${parameter.name}'`);
       else locals.set(parameter.name, value);
     }
@@ -55,26 +65,26 @@ export function bind(
 }
 
 /** Returns a built-in's positional and keyword arguments in parameter order. The first `required` are mandatory. */
-export function take(
+export function unpackArguments(
   name: string,
-  { positional, named }: Arguments,
+  { positional, named }: CallArguments,
   names: readonly string[],
   required: number,
-): (Value | undefined)[] {
+): (PyValue | undefined)[] {
   if (positional.length > names.length) {
     throw typeError(`${name}() takes at most ${names.length} arguments (${positional.length} given)`);
   }
   for (const key of named.keys()) {
     if (!names.includes(key)) throw typeError(`${name}() got an unexpected keyword argument '${key}'`);
   }
-  const values = names.map((one, index) => firstOf(positional[index], named.get(one)));
+  const values = names.map((one, index) => firstDefined(positional[index], named.get(one)));
   for (let i = 0; i < required; i++) {
     if (values[i] === undefined) throw typeError(`${name}() missing a required argument: '${names[i]}'`);
   }
   return values;
 }
 
-export type Body = (args: (Value | undefined)[], meter: Meter) => Value;
+export type BuiltinImplementation = (args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
 
 /** Parses a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
 export function readSignature(signature: string): { names: string[]; required: number } {
@@ -86,51 +96,54 @@ export function readSignature(signature: string): { names: string[]; required: n
 }
 
 /**
- * Returns a function that adds methods to a type's table, with signatures as in `define`. `before` charges each call's
+ * Returns a function that adds methods to a type's table, with signatures as in `defineBuiltin`. `before` charges each call's
  * cost.
  */
-export function registrar<T>(table: Map<string, Method<T>>, before?: (self: T, name: string, meter: Meter) => void) {
+export function createMethodRegistrar<T>(
+  table: Map<string, Method<T>>,
+  before?: (self: T, name: string, meter: EvaluationMeter) => void,
+) {
   return (
     name: string,
     signature: string,
-    body: (self: T, args: (Value | undefined)[], meter: Meter) => Value,
+    body: (self: T, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue,
   ): void => {
     const { names, required } = readSignature(signature);
     table.set(name, (self, args, meter) => {
       before?.(self, name, meter);
-      return body(self, take(name, args, names, required), meter);
+      return body(self, unpackArguments(name, args, names, required), meter);
     });
   };
 }
 
 /** Defines a built-in function with a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
-export function define(name: string, signature: string, body: Body, isType = false): Callable {
+export function defineBuiltin(name: string, signature: string, body: BuiltinImplementation, isType = false): Callable {
   const { names, required } = readSignature(signature);
   return new Callable(
     name,
     (args, meter) => {
       meter.step();
-      return body(take(name, args, names, required), meter);
+      return body(unpackArguments(name, args, names, required), meter);
     },
     isType,
   );
 }
 
-export function call(callee: Value, positional: Value[], meter: Meter): Value {
+export function call(callee: PyValue, positional: PyValue[], meter: EvaluationMeter): PyValue {
   if (!(callee instanceof Callable)) throw typeError(`'${typeName(callee)}' object is not callable`);
   meter.step();
   return callee.call({ positional, named: new Map() }, meter);
 }
 
-export function textOf(given: Value | undefined, what: string): string {
-  const value = plain(given ?? null);
+export function expectPyString(given: PyValue | undefined, what: string): string {
+  const value = toPlainValue(given ?? null);
   if (typeof value !== 'string') throw typeError(`${what} must be str, not ${typeName(value)}`);
   return value;
 }
 
 /** Converts an argument to a JavaScript integer for an index or count, clamped to the safe range. */
-export function wholeOf(given: Value | undefined, what: string): number {
-  const value = plain(given ?? null, 0);
+export function expectPyInt(given: PyValue | undefined, what: string): number {
+  const value = toPlainValue(given ?? null, 0);
   if (typeof value === 'boolean') return value ? 1 : 0;
   if (typeof value === 'bigint') return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
   if (typeof value !== 'number')
@@ -138,6 +151,6 @@ export function wholeOf(given: Value | undefined, what: string): number {
   return value;
 }
 
-export type Method<T> = (self: T, args: Arguments, meter: Meter) => Value;
+export type Method<T> = (self: T, args: CallArguments, meter: EvaluationMeter) => PyValue;
 
-export type Methods<T> = ReadonlyMap<string, Method<T>>;
+export type PyMethodTable<T> = ReadonlyMap<string, Method<T>>;

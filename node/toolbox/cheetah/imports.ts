@@ -1,5 +1,5 @@
 /** Parses `import a.b as c, d` and `from a.b import c as d, e`, starting after the first keyword. */
-import { unsupported } from './errors.js';
+import { unsupportedConstructError } from './errors.js';
 import type { Lexer } from './lexer.js';
 import type { Import } from './syntax.js';
 
@@ -31,10 +31,10 @@ function modules(lexer: Lexer, at: number): Import[] {
 }
 
 function members(lexer: Lexer, at: number): Import[] {
-  if (lexer.isOperator('.')) throw unsupported('a relative import', at);
+  if (lexer.isOperator('.')) throw unsupportedConstructError('a relative import', at);
   const module = dotted(lexer);
   lexer.expectWord('import');
-  if (lexer.isOperator('*')) throw unsupported(`from ${module} import *`, at);
+  if (lexer.isOperator('*')) throw unsupportedConstructError(`from ${module} import *`, at);
   const found: Import[] = [];
   const bracket = lexer.accept('(');
   if (bracket) lexer.enter();

@@ -1,27 +1,27 @@
 /** Iteration over Python values: lazily for loops, or eagerly into an array. */
 import { PythonError, typeError, valueError } from './errors.js';
-import { characters } from './text.js';
+import { indexByCodePoint } from './text.js';
 import {
   Dict,
   DictView,
+  type EvaluationMeter,
   isSequence,
-  itemsOf,
-  type Meter,
   PyIterator,
   PySet,
+  type PyValue,
   Range,
+  sequenceItems,
   TemplateObject,
   Tuple,
   typeName,
-  type Value,
 } from './values.js';
 
-export type Next = () => Value | undefined;
+export type IteratorNextFunction = () => PyValue | undefined;
 
 /** Returns an iterator over a value. As in Python, it sees items that are appended to a list during iteration. */
-export function iterator(value: Value): Next {
-  if (typeof value === 'string') return over(characters(value));
-  if (isSequence(value)) return over(itemsOf(value));
+export function iterator(value: PyValue): IteratorNextFunction {
+  if (typeof value === 'string') return over(indexByCodePoint(value));
+  if (isSequence(value)) return over(sequenceItems(value));
   if (value instanceof PyIterator) return value.next;
   if (value instanceof Range) {
     let i = 0;
@@ -39,12 +39,12 @@ export function iterator(value: Value): Next {
   throw typeError(`'${typeName(value)}' object is not iterable`);
 }
 
-function over(items: readonly Value[] | string): Next {
+function over(items: readonly PyValue[] | string): IteratorNextFunction {
   let i = 0;
   return () => (i < items.length ? items[i++] : undefined);
 }
 
-function overDict(dict: Dict, kind: 'keys' | 'values' | 'items'): Next {
+function overDict(dict: Dict, kind: 'keys' | 'values' | 'items'): IteratorNextFunction {
   const inner = dict.entries.values();
   const { size } = dict;
   return () => {
@@ -59,9 +59,9 @@ function overDict(dict: Dict, kind: 'keys' | 'values' | 'items'): Next {
  * Collects all items, charging steps so that infinite iterators hit the limit. Do not mutate the result: it may be the
  * original.
  */
-export function iterate(value: Value, meter: Meter): readonly Value[] {
+export function collectIterable(value: PyValue, meter: EvaluationMeter): readonly PyValue[] {
   if (isSequence(value)) {
-    const items = itemsOf(value);
+    const items = sequenceItems(value);
     // Charge for a copy, since callers usually store the items in a new list.
     meter.step();
     meter.size(items.length);
@@ -69,7 +69,7 @@ export function iterate(value: Value, meter: Meter): readonly Value[] {
   }
   if (value instanceof Range) meter.fits(value.length);
   const next = iterator(value);
-  const items: Value[] = [];
+  const items: PyValue[] = [];
   for (let item = next(); item !== undefined; item = next()) {
     items.push(item);
     if (items.length % 64 === 0) meter.step(64);
@@ -80,7 +80,7 @@ export function iterate(value: Value, meter: Meter): readonly Value[] {
 }
 
 /** Adapts a generator to an iterator function, raising ValueError on re-entry. */
-export function pulled(generator: Generator<Value, undefined>): Next {
+export function generatorToIterator(generator: Generator<PyValue, undefined>): IteratorNextFunction {
   let running = false;
   return () => {
     if (running) throw valueError('generator already executing');
@@ -95,7 +95,7 @@ export function pulled(generator: Generator<Value, undefined>): Next {
 }
 
 /** Wraps the result of `map`, `filter` or `zip`: a lazy iterator in Python 3, a list in Python 2. */
-export function lazily(kind: string, meter: Meter, next: Next): Value {
+export function toIteratorOrPy2List(kind: string, meter: EvaluationMeter, next: IteratorNextFunction): PyValue {
   const result = new PyIterator(kind, next);
-  return meter.python === 2 ? [...iterate(result, meter)] : result;
+  return meter.python === 2 ? [...collectIterable(result, meter)] : result;
 }

@@ -2,15 +2,15 @@
  * Tokenises an expression in place in the template source, so that the template parser can resume exactly where it
  * ends. Outside brackets, an expression ends at a newline or `#`.
  */
-import { syntaxFault, unsupported } from './errors.js';
+import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { readStringBody, type StringBody } from './literals.js';
 import { parseInteger } from './numbers.js';
-import { Float, type Value } from './values.js';
+import { Float, type PyValue } from './values.js';
 
 export type Token = { start: number; end: number } & (
   | { kind: 'end' }
   | { kind: 'name'; name: string; dollar: boolean }
-  | { kind: 'number'; value: Value }
+  | { kind: 'number'; value: PyValue }
   | { kind: 'string'; body: StringBody }
   | { kind: 'operator'; text: string }
 );
@@ -91,20 +91,21 @@ export class Lexer {
 
   expect(text: string, why: string): Token {
     const token = this.peek();
-    if (!this.isOperator(text)) throw syntaxFault(`expected '${text}' ${why}, found ${this.found()}`, token.start);
+    if (!this.isOperator(text))
+      throw templateSyntaxError(`expected '${text}' ${why}, found ${this.found()}`, token.start);
     return this.take();
   }
 
   expectWord(name: string): void {
     if (!this.acceptWord(name)) {
-      throw syntaxFault(`expected '${name}', found ${this.found()}`, this.peek().start);
+      throw templateSyntaxError(`expected '${name}', found ${this.found()}`, this.peek().start);
     }
   }
 
   /** Consumes a name token and returns the name without any `$`. */
   takeName(what: string): string {
     const token = this.peek();
-    if (token.kind !== 'name') throw syntaxFault(`expected ${what}, found ${this.found()}`, token.start);
+    if (token.kind !== 'name') throw templateSyntaxError(`expected ${what}, found ${this.found()}`, token.start);
     this.take();
     return token.name;
   }
@@ -147,7 +148,7 @@ export class Lexer {
     const digits = this.match(NUMBER, start)?.[0];
     if (digits !== undefined) return this.readNumber(start, digits);
     const operator = this.match(OPERATOR, start)?.[0];
-    if (operator === undefined) throw syntaxFault(`unexpected character '${char}'`, start);
+    if (operator === undefined) throw templateSyntaxError(`unexpected character '${char}'`, start);
     return { kind: 'operator', text: operator, start, end: start + operator.length };
   }
 
@@ -156,9 +157,9 @@ export class Lexer {
     if (name !== undefined) return { kind: 'name', name, dollar: true, start, end: start + 1 + name.length };
     const bracket = this.source[start + 1] ?? '';
     if (bracket !== '' && '{(['.includes(bracket)) {
-      throw syntaxFault(`'$${bracket}' within an expression (write $name, without brackets)`, start);
+      throw templateSyntaxError(`'$${bracket}' within an expression (write $name, without brackets)`, start);
     }
-    throw syntaxFault("a '$' without a name", start);
+    throw templateSyntaxError("a '$' without a name", start);
   }
 
   private match(pattern: RegExp, at: number): RegExpExecArray | null {
@@ -187,21 +188,22 @@ export class Lexer {
     const old = this.python === 2;
     if (old && !isFloat && /[lL]/.test(this.source[end] ?? '')) end++;
     if (/[A-Za-z_0-9]/.test(this.source[end] ?? '')) {
-      if (/[jJ]/.test(this.source[end] ?? '')) throw unsupported('complex numbers', start);
-      throw syntaxFault(`'${digits}${this.source[end]}…' is not a valid number`, start);
+      if (/[jJ]/.test(this.source[end] ?? '')) throw unsupportedConstructError('complex numbers', start);
+      throw templateSyntaxError(`'${digits}${this.source[end]}…' is not a valid number`, start);
     }
     if (isFloat) return { kind: 'number', value: new Float(Number(digits.replace(/_/g, ''))), start, end };
     const isOctal = /^0[0-7]+$/.test(digits) && /[1-7]/.test(digits);
-    if (isOctal && !old) throw unsupported(`the octal number ${digits} (write 0o${digits.slice(1)})`, start);
+    if (isOctal && !old)
+      throw unsupportedConstructError(`the octal number ${digits} (write 0o${digits.slice(1)})`, start);
     const value = isOctal ? Number.parseInt(digits, 8) : parseInteger(digits, /^0+$/.test(digits) ? 10 : 0);
-    if (value === undefined) throw syntaxFault(`'${digits}' is not a valid number`, start);
+    if (value === undefined) throw templateSyntaxError(`'${digits}' is not a valid number`, start);
     return { kind: 'number', value, start, end };
   }
 
   private readString(start: number, opening: RegExpExecArray): Token {
     const prefix = (opening[1] ?? '').toLowerCase();
     if (!['', 'r', 'u', 'ur', 'f', 'rf', 'fr', 'b', 'br', 'rb'].includes(prefix))
-      throw unsupported(`${prefix}-strings`, start);
+      throw unsupportedConstructError(`${prefix}-strings`, start);
     const from = start + opening[0].length;
     const { body, end } = readStringBody(this.source, from, this.limit, prefix, opening[2] ?? '"', start);
     return { kind: 'string', body, start, end };

@@ -1,18 +1,29 @@
 /** The methods of lists. */
 import { equal, sorted } from './compare.js';
 import { indexError, valueError } from './errors.js';
-import { call, type Method, type Methods, registrar, take, wholeOf } from './functions.js';
-import { iterate } from './iterate.js';
+import {
+  call,
+  createMethodRegistrar,
+  expectPyInt,
+  type Method,
+  type PyMethodTable,
+  unpackArguments,
+} from './functions.js';
+import { collectIterable } from './iterate.js';
 import { repr } from './text.js';
-import { type Meter, plain, truth, type Value } from './values.js';
+import { type EvaluationMeter, isTruthy, type PyValue, toPlainValue } from './values.js';
 
-const table = new Map<string, Method<Value[]>>();
-const method = registrar(table);
+const table = new Map<string, Method<PyValue[]>>();
+const method = createMethodRegistrar(table);
 
-function position(self: readonly Value[], [item = null, start, stop]: (Value | undefined)[], meter: Meter): number {
-  const clip = (given: Value | undefined, otherwise: number) => {
+function position(
+  self: readonly PyValue[],
+  [item = null, start, stop]: (PyValue | undefined)[],
+  meter: EvaluationMeter,
+): number {
+  const clip = (given: PyValue | undefined, otherwise: number) => {
     if (given === undefined) return otherwise;
-    const index = wholeOf(given, 'index()');
+    const index = expectPyInt(given, 'index()');
     return Math.max(0, index < 0 ? index + self.length : index);
   };
   const end = Math.min(self.length, clip(stop, self.length));
@@ -20,7 +31,7 @@ function position(self: readonly Value[], [item = null, start, stop]: (Value | u
     meter.step();
     if (equal(self[i] ?? null, item, meter)) return i;
   }
-  throw valueError(`${repr(plain(item))} is not in list`);
+  throw valueError(`${repr(toPlainValue(item))} is not in list`);
 }
 
 method('append', 'object', (self, [item = null], meter) => {
@@ -29,7 +40,7 @@ method('append', 'object', (self, [item = null], meter) => {
   return null;
 });
 method('extend', 'iterable', (self, [items = null], meter) => {
-  const more = [...iterate(items, meter)];
+  const more = [...collectIterable(items, meter)];
   meter.size(self.length + more.length);
   for (const item of more) self.push(item);
   return null;
@@ -37,12 +48,12 @@ method('extend', 'iterable', (self, [items = null], meter) => {
 method('insert', 'index object', (self, [index, item = null], meter) => {
   meter.fits(self.length + 1);
   meter.step(1 + Math.floor(self.length / 100));
-  self.splice(wholeOf(index, 'insert()'), 0, item);
+  self.splice(expectPyInt(index, 'insert()'), 0, item);
   return null;
 });
 method('pop', 'index?', (self, [given], meter) => {
   if (self.length === 0) throw indexError('pop from empty list');
-  const index = given === undefined ? -1 : wholeOf(given, 'pop()');
+  const index = given === undefined ? -1 : expectPyInt(given, 'pop()');
   const at = index < 0 ? index + self.length : index;
   if (at < 0 || at >= self.length) throw indexError('pop index out of range');
   meter.step(1 + Math.floor((self.length - at) / 100));
@@ -72,15 +83,18 @@ method('reverse', '', (self, _, meter) => {
 table.set('sort', (self, args, meter) => {
   const old = meter.python === 2;
   const [first, key, reverse] = old
-    ? take('sort', args, ['cmp', 'key', 'reverse'], 0)
-    : [undefined, ...take('sort', { ...args, positional: args.positional.slice(0, 0) }, ['key', 'reverse'], 0)];
+    ? unpackArguments('sort', args, ['cmp', 'key', 'reverse'], 0)
+    : [
+        undefined,
+        ...unpackArguments('sort', { ...args, positional: args.positional.slice(0, 0) }, ['key', 'reverse'], 0),
+      ];
   const inOrder = sorted(
     self,
     {
-      reverse: truth(reverse ?? false),
-      ...(key !== undefined && key !== null ? { key: (value: Value) => call(key, [value], meter) } : {}),
+      reverse: isTruthy(reverse ?? false),
+      ...(key !== undefined && key !== null ? { key: (value: PyValue) => call(key, [value], meter) } : {}),
       ...(first !== undefined && first !== null
-        ? { order: (a: Value, b: Value) => wholeOf(call(first, [a, b], meter), 'cmp') }
+        ? { order: (a: PyValue, b: PyValue) => expectPyInt(call(first, [a, b], meter), 'cmp') }
         : {}),
     },
     meter,
@@ -97,4 +111,4 @@ method('clear', '', (self) => {
   return null;
 });
 
-export const LIST_METHODS = table as unknown as Methods<never>;
+export const LIST_METHODS = table as unknown as PyMethodTable<never>;

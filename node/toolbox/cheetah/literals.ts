@@ -1,14 +1,14 @@
 /** Parses the contents of string literals: escape sequences, and the source ranges of f-string fields. */
-import { syntaxFault, unsupported } from './errors.js';
+import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 
 /** A plain string, or an f-string's pieces; a field is kept as the range of its source. */
-export type StringBody = string | (string | FieldRange)[];
+export type StringBody = string | (string | FStringFieldRange)[];
 
-export interface FieldRange {
+export interface FStringFieldRange {
   start: number;
   end: number;
   conversion: string | undefined;
-  spec: (string | FieldRange)[];
+  spec: (string | FStringFieldRange)[];
 }
 
 const ESCAPES: ReadonlyMap<string, string> = new Map([
@@ -50,11 +50,11 @@ function closingQuote(source: string, from: number, limit: number, quote: string
   for (let found = stop.exec(source); found; found = stop.exec(source)) {
     if (found.index + found[0].length > limit) break;
     if (found[0] === quote) return found.index;
-    if (found[0] === '\n') throw syntaxFault('unterminated string literal', start);
+    if (found[0] === '\n') throw templateSyntaxError('unterminated string literal', start);
     // Skip only one character of a triple quote of the other kind, so that no closing quote is missed.
     if (long && found[0].length === 3) stop.lastIndex = found.index + 1;
   }
-  throw syntaxFault('unterminated string literal', start);
+  throw templateSyntaxError('unterminated string literal', start);
 }
 
 function unescaped(text: string, from: number): string {
@@ -65,12 +65,13 @@ function unescaped(text: string, from: number): string {
       const hex = x ?? u ?? long;
       if (hex !== undefined || octal !== undefined) {
         const code = hex === undefined ? Number.parseInt(octal, 8) : Number.parseInt(hex, 16);
-        if (code > 0x10ffff) throw syntaxFault('illegal Unicode character', from + at);
+        if (code > 0x10ffff) throw templateSyntaxError('illegal Unicode character', from + at);
         return String.fromCodePoint(code);
       }
       if (char === '\r\n') return '';
-      if (char === 'N') throw unsupported('characters by their Unicode name', from + at);
-      if (char === 'x' || char === 'u' || char === 'U') throw syntaxFault(`truncated \\${char} escape`, from + at);
+      if (char === 'N') throw unsupportedConstructError('characters by their Unicode name', from + at);
+      if (char === 'x' || char === 'u' || char === 'U')
+        throw templateSyntaxError(`truncated \\${char} escape`, from + at);
       return ESCAPES.get(char) ?? all;
     },
   );
@@ -83,9 +84,9 @@ class Fields {
   ) {}
 
   /** Splits a source range into literal text and fields. Doubled braces are escapes, except in a format spec. */
-  read(from: number, to: number, depth: number): (string | FieldRange)[] {
-    if (depth > 2) throw syntaxFault('f-string: expressions nested too deeply', from);
-    const parts: (string | FieldRange)[] = [];
+  read(from: number, to: number, depth: number): (string | FStringFieldRange)[] {
+    if (depth > 2) throw templateSyntaxError('f-string: expressions nested too deeply', from);
+    const parts: (string | FStringFieldRange)[] = [];
     let text = '';
     let at = from;
     const flush = () => {
@@ -100,7 +101,7 @@ class Fields {
       } else if ((char === '{' || char === '}') && this.source[at + 1] === char && depth === 0) {
         text += char;
         at += 2;
-      } else if (char === '}') throw syntaxFault("f-string: single '}' is not allowed", at);
+      } else if (char === '}') throw templateSyntaxError("f-string: single '}' is not allowed", at);
       else if (char === '{') {
         flush();
         const { field, end } = this.field(at, to, depth);
@@ -115,13 +116,13 @@ class Fields {
     return parts;
   }
 
-  private field(open: number, to: number, depth: number): { field: FieldRange; end: number } {
+  private field(open: number, to: number, depth: number): { field: FStringFieldRange; end: number } {
     let at = this.skip(open + 1, to, /[!:}]/y);
-    const field: FieldRange = { start: open + 1, end: at, conversion: undefined, spec: [] };
-    if (this.source.slice(open + 1, at).trim() === '') throw syntaxFault('f-string: empty expression', open);
+    const field: FStringFieldRange = { start: open + 1, end: at, conversion: undefined, spec: [] };
+    if (this.source.slice(open + 1, at).trim() === '') throw templateSyntaxError('f-string: empty expression', open);
     if (this.source[at] === '!') {
       field.conversion = this.source[at + 1] ?? '';
-      if (!['s', 'r', 'a'].includes(field.conversion)) throw syntaxFault('f-string: invalid conversion', at);
+      if (!['s', 'r', 'a'].includes(field.conversion)) throw templateSyntaxError('f-string: invalid conversion', at);
       at += 2;
     }
     if (this.source[at] === ':') {
@@ -129,7 +130,7 @@ class Fields {
       at = this.skipSpec(from, to);
       field.spec = this.read(from, at, depth + 1);
     }
-    if (at >= to || this.source[at] !== '}') throw syntaxFault("f-string: expecting '}'", open);
+    if (at >= to || this.source[at] !== '}') throw templateSyntaxError("f-string: expecting '}'", open);
     return { field, end: at + 1 };
   }
 
@@ -140,10 +141,10 @@ class Fields {
     while (at < to) {
       const char = this.source[at] ?? '';
       stop.lastIndex = at;
-      if (char === '\\') throw syntaxFault('f-string expression part cannot include a backslash', at);
+      if (char === '\\') throw templateSyntaxError('f-string expression part cannot include a backslash', at);
       if (char === '"' || char === "'") {
         const close = this.source.indexOf(char, at + 1);
-        if (close < 0 || close >= to) throw syntaxFault('f-string: unterminated string', at);
+        if (close < 0 || close >= to) throw templateSyntaxError('f-string: unterminated string', at);
         at = close + 1;
       } else if ('([{'.includes(char)) {
         depth++;
@@ -155,7 +156,7 @@ class Fields {
       else if (depth === 0 && stop.test(this.source)) return at;
       else at++;
     }
-    throw syntaxFault("f-string: expecting '}'", from - 1);
+    throw templateSyntaxError("f-string: expecting '}'", from - 1);
   }
 
   private skipSpec(from: number, to: number): number {

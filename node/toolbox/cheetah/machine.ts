@@ -2,14 +2,14 @@
  * The state of one template rendering: its variables, output and limits. A template can reach nothing else. Steps,
  * allocations and output are all metered.
  */
-import { limitFault } from './errors.js';
+import { interpreterLimitError } from './errors.js';
 import { findAttribute } from './names.js';
-import { Scratch } from './scratch.js';
-import type { Callable, FileFacts, Meter, Value } from './values.js';
+import { TemplateScratchSpace } from './scratch.js';
+import type { Callable, EvaluationMeter, PyValue, TemplateFileAccess } from './values.js';
 
-export type Names = ReadonlyMap<string, Value>;
+export type TemplateVariables = ReadonlyMap<string, PyValue>;
 
-export interface Limits {
+export interface InterpreterLimits {
   stepsMax: number;
   outputCharsMax: number;
   /** Maximum number of characters in one string, or items in one list. */
@@ -20,10 +20,10 @@ export interface Limits {
   callDepthMax: number;
 }
 
-const NO_FILES: FileFacts = { exists: () => false, isFile: () => false, isFolder: () => false };
+const NO_FILES: TemplateFileAccess = { exists: () => false, isFile: () => false, isFolder: () => false };
 
 /** A size-limited output buffer for a template or one of its functions. */
-export class Output {
+export class TemplateOutputBuffer {
   private readonly parts: string[] = [];
   private length = 0;
 
@@ -31,7 +31,7 @@ export class Output {
 
   write(text: string): void {
     this.length += text.length;
-    if (this.length > this.charsMax) throw limitFault(`more than ${this.charsMax} characters of output`);
+    if (this.length > this.charsMax) throw interpreterLimitError(`more than ${this.charsMax} characters of output`);
     this.parts.push(text);
   }
 
@@ -42,61 +42,61 @@ export class Output {
 
 /** The variables of a function, a comprehension or the template itself. */
 export interface Frame {
-  readonly machine: Machine;
-  readonly locals: Map<string, Value>;
+  readonly machine: InterpreterState;
+  readonly locals: Map<string, PyValue>;
   /** The enclosing frame, whose variables are also in scope. */
   readonly parent: Frame | undefined;
-  readonly out: Output;
-  returned: Value;
+  readonly out: TemplateOutputBuffer;
+  returned: PyValue;
 }
 
-export interface MachineOptions {
-  limits: Limits;
+export interface InterpreterOptions {
+  limits: InterpreterLimits;
   python: 2 | 3;
-  files?: FileFacts | undefined;
-  scratch?: Scratch | undefined;
+  files?: TemplateFileAccess | undefined;
+  scratch?: TemplateScratchSpace | undefined;
   /** Whether names without `$` can refer to tool parameters, as in output filters but not in templates. */
   bareNames: boolean;
   includes?: readonly string[] | undefined;
   /** A step budget shared by several renderings. */
-  effort?: SharedSteps | undefined;
+  effort?: SharedStepBudget | undefined;
 }
 
-export interface SharedSteps {
+export interface SharedStepBudget {
   readonly left: number;
   step(count: number): void;
 }
 
-export class Machine implements Meter {
+export class InterpreterState implements EvaluationMeter {
   readonly python: 2 | 3;
-  readonly files: FileFacts;
-  readonly scratch: Scratch;
+  readonly files: TemplateFileAccess;
+  readonly scratch: TemplateScratchSpace;
   readonly bareNames: boolean;
   readonly includes: readonly string[];
   /** Source offset of the most recently executed node, used to locate errors. */
   at = 0;
   /** Variables assigned with `#set global`. */
-  readonly globals = new Map<string, Value>();
+  readonly globals = new Map<string, PyValue>();
   /** The template's functions. */
   functions = new Map<string, Callable>();
   /** The template's imports, by bound name. */
-  modules = new Map<string, Value>();
+  modules = new Map<string, PyValue>();
   /** The exceptions that are being handled, innermost last: what a bare `#raise` raises. */
   readonly handling: Error[] = [];
-  private readonly limits: Limits;
+  private readonly limits: InterpreterLimits;
   private steps = 0;
   private built = 0;
   private calls = 0;
-  private readonly effort: SharedSteps | undefined;
+  private readonly effort: SharedStepBudget | undefined;
 
   constructor(
-    readonly names: Names,
-    options: MachineOptions,
+    readonly names: TemplateVariables,
+    options: InterpreterOptions,
   ) {
     this.limits = options.limits;
     this.python = options.python;
     this.files = options.files ?? NO_FILES;
-    this.scratch = options.scratch ?? new Scratch();
+    this.scratch = options.scratch ?? new TemplateScratchSpace();
     this.bareNames = options.bareNames;
     this.includes = options.includes ?? [];
     this.effort = options.effort;
@@ -110,9 +110,9 @@ export class Machine implements Meter {
 
   step(count = 1): void {
     this.steps += count;
-    if (this.steps > this.limits.stepsMax) throw limitFault(`more than ${this.limits.stepsMax} steps`);
+    if (this.steps > this.limits.stepsMax) throw interpreterLimitError(`more than ${this.limits.stepsMax} steps`);
     if (this.effort === undefined) return;
-    if (this.effort.left < count) throw limitFault('the step limit for this request was exceeded');
+    if (this.effort.left < count) throw interpreterLimitError('the step limit for this request was exceeded');
     this.effort.step(count);
   }
 
@@ -120,24 +120,24 @@ export class Machine implements Meter {
     this.fits(units);
     this.built += units * weight;
     if (this.built > this.limits.builtUnitsMax) {
-      throw limitFault(`values that together have more than ${this.limits.builtUnitsMax} items`);
+      throw interpreterLimitError(`values that together have more than ${this.limits.builtUnitsMax} items`);
     }
     this.step(Math.ceil(units / 100));
   }
 
   fits(units: number): void {
     if (units > this.limits.valueUnitsMax) {
-      throw limitFault(`a value of more than ${this.limits.valueUnitsMax} characters or items`);
+      throw interpreterLimitError(`a value of more than ${this.limits.valueUnitsMax} characters or items`);
     }
   }
 
-  attribute(value: Value, name: string): Value | undefined {
+  attribute(value: PyValue, name: string): PyValue | undefined {
     return findAttribute(value, name, this);
   }
 
   enter(): void {
     if (++this.calls > this.limits.callDepthMax) {
-      throw limitFault(`more than ${this.limits.callDepthMax} nested function calls`);
+      throw interpreterLimitError(`more than ${this.limits.callDepthMax} nested function calls`);
     }
   }
 
@@ -145,8 +145,8 @@ export class Machine implements Meter {
     this.calls--;
   }
 
-  output(): Output {
-    return new Output(this.limits.outputCharsMax);
+  output(): TemplateOutputBuffer {
+    return new TemplateOutputBuffer(this.limits.outputCharsMax);
   }
 
   frame(parent?: Frame): Frame {

@@ -1,28 +1,28 @@
 /** The methods of Python's types, bound to a value or taken from the type: `"a".upper()` and `map(str.upper, names)`. */
 import { DICT_METHODS } from './dict-methods.js';
 import { typeError } from './errors.js';
-import { type Method, type Methods, take } from './functions.js';
+import { type Method, type PyMethodTable, unpackArguments } from './functions.js';
 import { LIST_METHODS } from './list-methods.js';
 import { NUMBER_METHODS } from './number-methods.js';
 import { SET_METHODS } from './set-methods.js';
 import { STRING_METHODS } from './string-methods.js';
 import {
-  type Arguments,
+  type CallArguments,
   Callable,
   Dict,
+  type EvaluationMeter,
   Float,
-  type Meter,
   PyIterator,
   PySet,
-  plain,
+  type PyValue,
   Range,
   Tuple,
+  toPlainValue,
   typeName,
-  type Value,
 } from './values.js';
 
 /** The methods of a value's type. */
-function methodsOf(value: Value): Methods<never> | undefined {
+function methodsOf(value: PyValue): PyMethodTable<never> | undefined {
   if (typeof value === 'string') return STRING_METHODS;
   if (Array.isArray(value)) return LIST_METHODS;
   if (value instanceof Dict) return DICT_METHODS;
@@ -34,7 +34,7 @@ function methodsOf(value: Value): Methods<never> | undefined {
 }
 
 /** The bound method, or undefined when the type has none of that name. */
-export function methodOf(value: Value, name: string, meter: Meter): Callable | undefined {
+export function getBoundMethod(value: PyValue, name: string, meter: EvaluationMeter): Callable | undefined {
   const method = methodsOf(value)?.get(name);
   if (!method || !existsInVersion(name, meter.python)) return undefined;
   return new Callable(name, (args, inner) => {
@@ -59,12 +59,12 @@ function existsInVersion(name: string, python: 2 | 3): boolean {
 }
 
 /** Returns an unbound method such as `str.upper`, which takes its receiver as the first argument. */
-export function unboundMethod(type: string, methods: Methods<never>, name: string): Callable | undefined {
+export function unboundMethod(type: string, methods: PyMethodTable<never>, name: string): Callable | undefined {
   const method = methods.get(name);
   if (!method) return undefined;
   return new Callable(name, ({ positional: [given, ...positional], named }, meter) => {
-    const self = plain(given ?? null);
-    if (given === undefined || (methodsOf(self) as Methods<never> | undefined) !== methods) {
+    const self = toPlainValue(given ?? null);
+    if (given === undefined || (methodsOf(self) as PyMethodTable<never> | undefined) !== methods) {
       throw typeError(`descriptor '${name}' for '${type}' objects doesn't apply to a '${typeName(self)}' object`);
     }
     meter.step();
@@ -72,23 +72,23 @@ export function unboundMethod(type: string, methods: Methods<never>, name: strin
   });
 }
 
-const SEQUENCE_METHODS: Methods<never> = new Map<string, Method<never>>(
+const SEQUENCE_METHODS: PyMethodTable<never> = new Map<string, Method<never>>(
   ['index', 'count'].map((name): [string, Method<Tuple | Range>] => [
     name,
     (self, args, meter) => {
       const items =
-        self instanceof Tuple ? [...self.items] : Array.from({ length: self.length }, (_, i): Value => self.at(i));
+        self instanceof Tuple ? [...self.items] : Array.from({ length: self.length }, (_, i): PyValue => self.at(i));
       meter.step(items.length);
-      return (LIST_METHODS as Methods<Value[]>).get(name)?.(items, args, meter) ?? null;
+      return (LIST_METHODS as PyMethodTable<PyValue[]>).get(name)?.(items, args, meter) ?? null;
     },
   ]) as [string, Method<never>][],
 );
 
-const ITERATOR_METHODS: Methods<never> = new Map<string, Method<never>>([
+const ITERATOR_METHODS: PyMethodTable<never> = new Map<string, Method<never>>([
   [
     'next',
-    ((self: PyIterator, args: Arguments) => {
-      take('next', args, [], 0);
+    ((self: PyIterator, args: CallArguments) => {
+      unpackArguments('next', args, [], 0);
       return self.next() ?? null;
     }) as Method<never>,
   ],

@@ -1,25 +1,25 @@
 /** The parts of Python's `collections`, `copy`, `functools` and `operator` modules that wrappers use. */
 
-import { reduced } from './builtins.js';
-import { holds } from './compare.js';
-import { attributeError, limitFault, typeError } from './errors.js';
-import { call, define } from './functions.js';
-import { arithmetic, unary } from './operators.js';
-import { itemOf } from './subscript.js';
-import type { BinaryOperator, Comparison } from './syntax.js';
-import { COUNTER, DEFAULT_DICT, ORDERED_DICT } from './types.js';
-import { Callable, Dict, type Meter, PySet, Tuple, truth, typeName, type Value } from './values.js';
+import { reduceIterable } from './builtins.js';
+import { evaluateComparison } from './compare.js';
+import { attributeError, interpreterLimitError, typeError } from './errors.js';
+import { call, defineBuiltin } from './functions.js';
+import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
+import { getSubscript } from './subscript.js';
+import type { BinaryOperator, ComparisonOperator } from './syntax.js';
+import { COUNTER_TYPE, DEFAULT_DICT_TYPE, ORDERED_DICT_TYPE } from './types.js';
+import { Callable, Dict, type EvaluationMeter, isTruthy, PySet, type PyValue, Tuple, typeName } from './values.js';
 
-export const COLLECTIONS: readonly [string, Value][] = [
-  ['OrderedDict', ORDERED_DICT],
-  ['defaultdict', DEFAULT_DICT],
-  ['Counter', COUNTER],
+export const COLLECTIONS_MODULE: readonly [string, PyValue][] = [
+  ['OrderedDict', ORDERED_DICT_TYPE],
+  ['defaultdict', DEFAULT_DICT_TYPE],
+  ['Counter', COUNTER_TYPE],
 ];
 
-function copied(value: Value, depth: number, meter: Meter): Value {
-  if (depth > 100) throw limitFault('a value nested too deeply to be copied');
+function copied(value: PyValue, depth: number, meter: EvaluationMeter): PyValue {
+  if (depth > 100) throw interpreterLimitError('a value nested too deeply to be copied');
   meter.step();
-  const inner = (one: Value) => (depth === 0 ? one : copied(one, depth + 1, meter));
+  const inner = (one: PyValue) => (depth === 0 ? one : copied(one, depth + 1, meter));
   if (Array.isArray(value)) {
     meter.size(value.length);
     return value.map(inner);
@@ -28,22 +28,22 @@ function copied(value: Value, depth: number, meter: Meter): Value {
   if (value instanceof PySet) return new PySet(value.items.values(), value.frozen);
   if (!(value instanceof Dict)) return value;
   meter.size(value.size);
-  const copy = new Dict([...value.entries.values()].map(([key, item]): [Value, Value] => [key, inner(item)]));
+  const copy = new Dict([...value.entries.values()].map(([key, item]): [PyValue, PyValue] => [key, inner(item)]));
   copy.kind = value.kind;
   copy.missing = value.missing;
   return copy;
 }
 
-export const COPY: readonly [string, Value][] = [
-  ['copy', define('copy', 'x', ([value = null], meter) => copied(value, 0, meter))],
-  ['deepcopy', define('deepcopy', 'x', ([value = null], meter) => copied(value, 1, meter))],
+export const COPY_MODULE: readonly [string, PyValue][] = [
+  ['copy', defineBuiltin('copy', 'x', ([value = null], meter) => copied(value, 0, meter))],
+  ['deepcopy', defineBuiltin('deepcopy', 'x', ([value = null], meter) => copied(value, 1, meter))],
 ];
 
-export const FUNCTOOLS: readonly [string, Value][] = [
+export const FUNCTOOLS_MODULE: readonly [string, PyValue][] = [
   [
     'reduce',
-    define('reduce', 'function iterable initial?', ([callee = null, items = null, start], meter) =>
-      reduced(callee, items, start, meter),
+    defineBuiltin('reduce', 'function iterable initial?', ([callee = null, items = null, start], meter) =>
+      reduceIterable(callee, items, start, meter),
     ),
   ],
   [
@@ -57,12 +57,15 @@ export const FUNCTOOLS: readonly [string, Value][] = [
   ],
 ];
 
-function getter(name: string, one: (object: Value, key: Value, meter: Meter) => Value): [string, Value] {
+function getter(
+  name: string,
+  one: (object: PyValue, key: PyValue, meter: EvaluationMeter) => PyValue,
+): [string, PyValue] {
   return [
     name,
     new Callable(name, ({ positional: keys }) => {
       if (keys.length === 0) throw typeError(`${name} expected 1 argument, got 0`);
-      return define(`operator.${name}`, 'object', ([object = null], meter) => {
+      return defineBuiltin(`operator.${name}`, 'object', ([object = null], meter) => {
         const found = keys.map((key) => one(object, key, meter));
         return found.length === 1 ? (found[0] ?? null) : new Tuple(found);
       });
@@ -83,7 +86,7 @@ const ARITHMETIC: readonly [string, BinaryOperator][] = [
   ['or_', '|'],
   ['xor', '^'],
 ];
-const COMPARISONS: readonly [string, Comparison][] = [
+const COMPARISONS: readonly [string, ComparisonOperator][] = [
   ['eq', '=='],
   ['ne', '!='],
   ['lt', '<'],
@@ -94,8 +97,8 @@ const COMPARISONS: readonly [string, Comparison][] = [
   ['is_not', 'is not'],
 ];
 
-export const OPERATOR: readonly [string, Value][] = [
-  getter('itemgetter', itemOf),
+export const OPERATOR_MODULE: readonly [string, PyValue][] = [
+  getter('itemgetter', getSubscript),
   getter('attrgetter', (object, key, meter) => {
     let value = object;
     for (const part of String(key).split('.')) {
@@ -108,22 +111,25 @@ export const OPERATOR: readonly [string, Value][] = [
   [
     'methodcaller',
     new Callable('methodcaller', ({ positional: [name = null, ...args] }) =>
-      define('operator.methodcaller', 'object', ([object = null], meter) =>
+      defineBuiltin('operator.methodcaller', 'object', ([object = null], meter) =>
         call(meter.attribute(object, String(name)) ?? null, args, meter),
       ),
     ),
   ],
-  ...ARITHMETIC.map(([name, operator]): [string, Value] => [
+  ...ARITHMETIC.map(([name, operator]): [string, PyValue] => [
     name,
-    define(name, 'a b', ([a = null, b = null], meter) => arithmetic(operator, a, b, meter)),
+    defineBuiltin(name, 'a b', ([a = null, b = null], meter) => applyBinaryOperator(operator, a, b, meter)),
   ]),
-  ...COMPARISONS.map(([name, operator]): [string, Value] => [
+  ...COMPARISONS.map(([name, operator]): [string, PyValue] => [
     name,
-    define(name, 'a b', ([a = null, b = null], meter) => holds(operator, a, b, meter)),
+    defineBuiltin(name, 'a b', ([a = null, b = null], meter) => evaluateComparison(operator, a, b, meter)),
   ]),
-  ['contains', define('contains', 'a b', ([a = null, b = null], meter) => holds('in', b, a, meter))],
-  ['getitem', define('getitem', 'a b', ([a = null, b = null], meter) => itemOf(a, b, meter))],
-  ['not_', define('not_', 'a', ([a = null]) => !truth(a))],
-  ['truth', define('truth', 'a', ([a = null]) => truth(a))],
-  ['neg', define('neg', 'a', ([a = null]) => unary('-', a))],
+  [
+    'contains',
+    defineBuiltin('contains', 'a b', ([a = null, b = null], meter) => evaluateComparison('in', b, a, meter)),
+  ],
+  ['getitem', defineBuiltin('getitem', 'a b', ([a = null, b = null], meter) => getSubscript(a, b, meter))],
+  ['not_', defineBuiltin('not_', 'a', ([a = null]) => !isTruthy(a))],
+  ['truth', defineBuiltin('truth', 'a', ([a = null]) => isTruthy(a))],
+  ['neg', defineBuiltin('neg', 'a', ([a = null]) => applyUnaryOperator('-', a))],
 ];

@@ -1,32 +1,32 @@
 /** Python's `itertools` module. Iterators are lazy as in Python; infinite ones are stopped by the step limit. */
 import { equal } from './compare.js';
 import { valueError } from './errors.js';
-import { call, define, wholeOf } from './functions.js';
-import { iterate, iterator, type Next, pulled } from './iterate.js';
-import { arithmetic } from './operators.js';
-import { Callable, type Meter, PyIterator, Tuple, truth, type Value } from './values.js';
+import { call, defineBuiltin, expectPyInt } from './functions.js';
+import { collectIterable, generatorToIterator, type IteratorNextFunction, iterator } from './iterate.js';
+import { applyBinaryOperator } from './operators.js';
+import { Callable, type EvaluationMeter, isTruthy, PyIterator, type PyValue, Tuple } from './values.js';
 
-const createIterator = (kind: string, next: Next) => new PyIterator(`itertools.${kind}`, next);
+const createIterator = (kind: string, next: IteratorNextFunction) => new PyIterator(`itertools.${kind}`, next);
 
-function counted(meter: Meter, next: Next): Next {
+function counted(meter: EvaluationMeter, next: IteratorNextFunction): IteratorNextFunction {
   return () => {
     meter.step();
     return next();
   };
 }
 
-function* flat(sources: Next): Generator<Value, undefined> {
+function* flat(sources: IteratorNextFunction): Generator<PyValue, undefined> {
   for (let source = sources(); source !== undefined; source = sources()) {
     const next = iterator(source);
     for (let item = next(); item !== undefined; item = next()) yield item;
   }
 }
 
-function fromGenerator(kind: string, generator: Generator<Value, undefined>, meter: Meter): Value {
-  return createIterator(kind, counted(meter, pulled(generator)));
+function fromGenerator(kind: string, generator: Generator<PyValue, undefined>, meter: EvaluationMeter): PyValue {
+  return createIterator(kind, counted(meter, generatorToIterator(generator)));
 }
 
-function* product(pools: readonly (readonly Value[])[]): Generator<Value, undefined> {
+function* product(pools: readonly (readonly PyValue[])[]): Generator<PyValue, undefined> {
   if (pools.some((pool) => pool.length === 0)) return;
   const at = pools.map(() => 0);
   while (true) {
@@ -43,13 +43,13 @@ function* product(pools: readonly (readonly Value[])[]): Generator<Value, undefi
 
 /** Yields combinations of `size` items, or permutations if `ordered`. `withReplacement` allows repeated items. */
 function* choices(
-  items: readonly Value[],
+  items: readonly PyValue[],
   size: number,
   ordered: boolean,
   withReplacement: boolean,
-  meter: Meter,
+  meter: EvaluationMeter,
   taken: number[] = [],
-): Generator<Value, undefined> {
+): Generator<PyValue, undefined> {
   if (taken.length === size) {
     yield new Tuple(taken.map((index) => items[index] ?? null));
     return;
@@ -62,12 +62,12 @@ function* choices(
   }
 }
 
-function chooser(name: string, ordered: boolean, withReplacement: boolean): [string, Value] {
+function chooser(name: string, ordered: boolean, withReplacement: boolean): [string, PyValue] {
   return [
     name,
-    define(name, 'iterable r?', ([items = null, size], meter) => {
-      const all = iterate(items, meter);
-      const count = size === undefined || size === null ? all.length : wholeOf(size, 'r');
+    defineBuiltin(name, 'iterable r?', ([items = null, size], meter) => {
+      const all = collectIterable(items, meter);
+      const count = size === undefined || size === null ? all.length : expectPyInt(size, 'r');
       if (count < 0) throw valueError('r must be non-negative');
       meter.fits(count * 1000);
       return fromGenerator(name, choices([...all], count, ordered, withReplacement, meter), meter);
@@ -77,7 +77,7 @@ function chooser(name: string, ordered: boolean, withReplacement: boolean): [str
 
 function variadic(
   name: string,
-  body: (values: Value[], named: ReadonlyMap<string, Value>, meter: Meter) => Value,
+  body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter) => PyValue,
 ): Callable {
   return new Callable(name, ({ positional, named }, meter) => {
     meter.step();
@@ -91,13 +91,13 @@ const chain = new Callable(
   false,
   (name) =>
     name === 'from_iterable'
-      ? define('from_iterable', 'iterable', ([items = null], meter) =>
+      ? defineBuiltin('from_iterable', 'iterable', ([items = null], meter) =>
           fromGenerator('chain', flat(iterator(items)), meter),
         )
       : undefined,
 );
 
-function zipLongest(name: string): [string, Value] {
+function zipLongest(name: string): [string, PyValue] {
   return [
     name,
     variadic(name, (sources, named, meter) => {
@@ -116,9 +116,9 @@ function zipLongest(name: string): [string, Value] {
   ];
 }
 
-function sliced([source = null, ...bounds]: Value[], meter: Meter): Value {
+function sliced([source = null, ...bounds]: PyValue[], meter: EvaluationMeter): PyValue {
   const next = iterator(source);
-  const [a, b, c] = bounds.map((one) => (one === null ? undefined : wholeOf(one, 'islice()')));
+  const [a, b, c] = bounds.map((one) => (one === null ? undefined : expectPyInt(one, 'islice()')));
   const [start = 0, stop = Number.POSITIVE_INFINITY] = bounds.length === 1 ? [0, a] : [a, b];
   const step = c ?? 1;
   if (start < 0 || stop < 0 || step < 1) throw valueError('Stop argument for islice() must be None or an integer');
@@ -138,10 +138,10 @@ function sliced([source = null, ...bounds]: Value[], meter: Meter): Value {
   });
 }
 
-function* grouped(next: Next, key: Value, meter: Meter): Generator<Value, undefined> {
-  const keyOf = (item: Value) => (key === null ? item : call(key, [item], meter));
-  let items: Value[] = [];
-  let current: Value | undefined;
+function* grouped(next: IteratorNextFunction, key: PyValue, meter: EvaluationMeter): Generator<PyValue, undefined> {
+  const keyOf = (item: PyValue) => (key === null ? item : call(key, [item], meter));
+  let items: PyValue[] = [];
+  let current: PyValue | undefined;
   for (let item = next(); item !== undefined; item = next()) {
     const itemKey = keyOf(item);
     if (current !== undefined && !equal(current, itemKey, meter)) {
@@ -155,7 +155,7 @@ function* grouped(next: Next, key: Value, meter: Meter): Generator<Value, undefi
   if (current !== undefined) yield new Tuple([current, new PyIterator('itertools._grouper', iterator(items))]);
 }
 
-function lazily(name: string): [string, Value] {
+function lazily(name: string): [string, PyValue] {
   // Python 2's izip, imap and ifilter behave like Python 3's zip, map and filter.
   const old = name.slice(1);
   return [
@@ -169,11 +169,11 @@ function lazily(name: string): [string, Value] {
           while (true) {
             const items = nexts.map((next) => next());
             if (items.length === 0 || items.some((item) => item === undefined)) return undefined;
-            const all = items as Value[];
+            const all = items as PyValue[];
             if (old === 'zip') return new Tuple(all);
             if (old === 'map') return call(callee, all, meter);
             const [item = null] = all;
-            if (truth(callee === null ? item : call(callee, [item], meter))) return item;
+            if (isTruthy(callee === null ? item : call(callee, [item], meter))) return item;
           }
         }),
       );
@@ -181,7 +181,7 @@ function lazily(name: string): [string, Value] {
   ];
 }
 
-export const ITERTOOLS: readonly [string, Value][] = [
+export const ITERTOOLS_MODULE: readonly [string, PyValue][] = [
   ['chain', chain],
   chooser('combinations', false, false),
   chooser('combinations_with_replacement', false, true),
@@ -194,22 +194,22 @@ export const ITERTOOLS: readonly [string, Value][] = [
   [
     'product',
     variadic('product', (sources, named, meter) => {
-      const times = wholeOf(named.get('repeat') ?? 1, 'repeat');
+      const times = expectPyInt(named.get('repeat') ?? 1, 'repeat');
       meter.fits(sources.length * times * 1000);
-      const pools = sources.map((source) => iterate(source, meter));
+      const pools = sources.map((source) => collectIterable(source, meter));
       const all = Array.from({ length: Math.max(0, times) }, () => pools).flat();
       return fromGenerator('product', product(all), meter);
     }),
   ],
   [
     'count',
-    define('count', 'start? step?', ([start = 0, step = 1], meter) => {
-      let value: Value = start;
+    defineBuiltin('count', 'start? step?', ([start = 0, step = 1], meter) => {
+      let value: PyValue = start;
       return createIterator(
         'count',
         counted(meter, () => {
           const now = value;
-          value = arithmetic('+', value, step, meter);
+          value = applyBinaryOperator('+', value, step, meter);
           return now;
         }),
       );
@@ -217,8 +217,8 @@ export const ITERTOOLS: readonly [string, Value][] = [
   ],
   [
     'cycle',
-    define('cycle', 'iterable', ([items = null], meter) => {
-      const all = [...iterate(items, meter)];
+    defineBuiltin('cycle', 'iterable', ([items = null], meter) => {
+      const all = [...collectIterable(items, meter)];
       let at = 0;
       return createIterator(
         'cycle',
@@ -228,8 +228,8 @@ export const ITERTOOLS: readonly [string, Value][] = [
   ],
   [
     'repeat',
-    define('repeat', 'object times?', ([item = null, times], meter) => {
-      let left = times === undefined ? Number.POSITIVE_INFINITY : wholeOf(times, 'times');
+    defineBuiltin('repeat', 'object times?', ([item = null, times], meter) => {
+      let left = times === undefined ? Number.POSITIVE_INFINITY : expectPyInt(times, 'times');
       return createIterator(
         'repeat',
         counted(meter, () => (left-- > 0 ? item : undefined)),
@@ -239,20 +239,20 @@ export const ITERTOOLS: readonly [string, Value][] = [
   ['islice', variadic('islice', (values, _, meter) => sliced(values, meter))],
   [
     'groupby',
-    define('groupby', 'iterable key?', ([items = null, key = null], meter) =>
+    defineBuiltin('groupby', 'iterable key?', ([items = null, key = null], meter) =>
       fromGenerator('groupby', grouped(iterator(items), key, meter), meter),
     ),
   ],
   [
     'takewhile',
-    define('takewhile', 'predicate iterable', ([callee = null, items = null], meter) => {
+    defineBuiltin('takewhile', 'predicate iterable', ([callee = null, items = null], meter) => {
       const next = iterator(items);
       let ended = false;
       return createIterator(
         'takewhile',
         counted(meter, () => {
           const item = ended ? undefined : next();
-          ended = item === undefined || !truth(call(callee, [item], meter));
+          ended = item === undefined || !isTruthy(call(callee, [item], meter));
           return ended ? undefined : item;
         }),
       );
@@ -260,13 +260,13 @@ export const ITERTOOLS: readonly [string, Value][] = [
   ],
   [
     'dropwhile',
-    define('dropwhile', 'predicate iterable', ([callee = null, items = null], meter) => {
+    defineBuiltin('dropwhile', 'predicate iterable', ([callee = null, items = null], meter) => {
       const next = iterator(items);
       let started = false;
       return createIterator('dropwhile', () => {
         for (let item = next(); item !== undefined; item = next()) {
           meter.step();
-          started ||= !truth(call(callee, [item], meter));
+          started ||= !isTruthy(call(callee, [item], meter));
           if (started) return item;
         }
         return undefined;
@@ -275,25 +275,26 @@ export const ITERTOOLS: readonly [string, Value][] = [
   ],
   [
     'starmap',
-    define('starmap', 'function iterable', ([callee = null, items = null], meter) => {
+    defineBuiltin('starmap', 'function iterable', ([callee = null, items = null], meter) => {
       const next = iterator(items);
       return createIterator('starmap', () => {
         const item = next();
-        return item === undefined ? undefined : call(callee, [...iterate(item, meter)], meter);
+        return item === undefined ? undefined : call(callee, [...collectIterable(item, meter)], meter);
       });
     }),
   ],
   [
     'accumulate',
-    define('accumulate', 'iterable func?', ([items = null, callee = null], meter) => {
+    defineBuiltin('accumulate', 'iterable func?', ([items = null, callee = null], meter) => {
       const next = iterator(items);
-      let total: Value | undefined;
+      let total: PyValue | undefined;
       return createIterator('accumulate', () => {
         const item = next();
         if (item === undefined) return undefined;
         meter.step();
         if (total === undefined) total = item;
-        else total = callee === null ? arithmetic('+', total, item, meter) : call(callee, [total, item], meter);
+        else
+          total = callee === null ? applyBinaryOperator('+', total, item, meter) : call(callee, [total, item], meter);
         return total;
       });
     }),

@@ -1,23 +1,23 @@
 /** Python's `json` module, with the same spacing, escapes and number formats. */
 
-import { floatText } from './decimal.js';
-import { limitFault, PythonError, typeError, unsupported } from './errors.js';
-import { call, define, textOf, wholeOf } from './functions.js';
+import { formatPythonFloat } from './decimal.js';
+import { interpreterLimitError, PythonError, typeError, unsupportedConstructError } from './errors.js';
+import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
   Callable,
   Dict,
+  type EvaluationMeter,
   Float,
   isSequence,
-  itemsOf,
-  type Meter,
-  numeric,
-  plain,
+  isTruthy,
+  MEMORY_WEIGHT,
+  type PyValue,
+  sequenceItems,
   TemplateObject,
-  truth,
+  toJsNumber,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
 const DEPTH_MAX = 200;
@@ -41,11 +41,12 @@ class Writer {
 
   constructor(
     private readonly style: Style,
-    private readonly meter: Meter,
+    private readonly meter: EvaluationMeter,
   ) {}
 
-  write(given: Value, depth: number): string {
-    if (depth > DEPTH_MAX) throw limitFault(`a value that is circular or nested more than ${DEPTH_MAX} levels deep`);
+  write(given: PyValue, depth: number): string {
+    if (depth > DEPTH_MAX)
+      throw interpreterLimitError(`a value that is circular or nested more than ${DEPTH_MAX} levels deep`);
     this.meter.step();
     const text = this.one(given, depth);
     this.chars += text.length;
@@ -53,7 +54,7 @@ class Writer {
     return text;
   }
 
-  private one(given: Value, depth: number): string {
+  private one(given: PyValue, depth: number): string {
     const value = given instanceof TemplateObject ? (given.iterate() ?? given.plain()) : given;
     if (value === null) return 'null';
     if (typeof value === 'string') return quoted(value, this.style.ascii);
@@ -64,7 +65,7 @@ class Writer {
       return this.wrapped(
         '[',
         ']',
-        itemsOf(value).map((item) => this.write(item, depth + 1)),
+        sequenceItems(value).map((item) => this.write(item, depth + 1)),
         depth,
       );
     }
@@ -92,42 +93,43 @@ class Writer {
 function floatJson(value: number): string {
   if (Number.isNaN(value)) return 'NaN';
   if (!Number.isFinite(value)) return value > 0 ? 'Infinity' : '-Infinity';
-  return floatText(value);
+  return formatPythonFloat(value);
 }
 
-function keyText(given: Value): string {
-  const key = plain(given);
+function keyText(given: PyValue): string {
+  const key = toPlainValue(given);
   if (typeof key === 'string') return key;
   if (key === null) return 'null';
   if (typeof key === 'boolean') return String(key);
   if (key instanceof Float) return floatJson(key.value);
-  if (numeric(key) !== undefined) return String(key);
+  if (toJsNumber(key) !== undefined) return String(key);
   throw typeError(`keys must be str, int, float, bool or None, not ${typeName(key)}`);
 }
 
-const dumps = define(
+const dumps = defineBuiltin(
   'dumps',
   'obj skipkeys? ensure_ascii? check_circular? allow_nan? cls? indent? separators? default? sort_keys? encoding?',
   ([value = null, , ascii, , , cls, indent, separators, otherwise, sort], meter) => {
-    if ((cls ?? null) !== null || (otherwise ?? null) !== null) throw unsupported('json.dumps() with cls or default');
-    const level = plain(indent ?? null);
+    if ((cls ?? null) !== null || (otherwise ?? null) !== null)
+      throw unsupportedConstructError('json.dumps() with cls or default');
+    const level = toPlainValue(indent ?? null);
     const text =
       level === null
         ? undefined
         : typeof level === 'string'
           ? level
-          : ' '.repeat(Math.min(100, Math.max(0, wholeOf(level, 'indent'))));
+          : ' '.repeat(Math.min(100, Math.max(0, expectPyInt(level, 'indent'))));
     const given = separators === undefined || separators === null ? undefined : separators;
-    const [item, pair] = isSequence(given ?? null) ? itemsOf(given as Value[]) : [];
+    const [item, pair] = isSequence(given ?? null) ? sequenceItems(given as PyValue[]) : [];
     const style: Style = {
       indent: text,
-      item: item === undefined ? (text === undefined ? ', ' : ',') : textOf(item, 'separator'),
-      pair: pair === undefined ? ': ' : textOf(pair, 'separator'),
-      ascii: truth(ascii ?? true),
-      sort: truth(sort ?? false),
+      item: item === undefined ? (text === undefined ? ', ' : ',') : expectPyString(item, 'separator'),
+      pair: pair === undefined ? ': ' : expectPyString(pair, 'separator'),
+      ascii: isTruthy(ascii ?? true),
+      sort: isTruthy(sort ?? false),
     };
     const out = new Writer(style, meter).write(value, 0);
-    meter.size(out.length, WEIGHT.character);
+    meter.size(out.length, MEMORY_WEIGHT.character);
     return out;
   },
 );
@@ -137,7 +139,7 @@ const NUMBER = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
 /** A JSON string, in which quotes, backslashes and control characters must be escaped (RFC 8259, section 7). */
 const STRING = /"((?:[ !#-[\]-\uffff]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*)"/y;
 const WORD = /null|true|false|NaN|-?Infinity/y;
-const WORDS: ReadonlyMap<string, Value> = new Map<string, Value>([
+const WORDS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
   ['null', null],
   ['true', true],
   ['false', false],
@@ -151,10 +153,10 @@ class Reader {
 
   constructor(
     private readonly text: string,
-    private readonly meter: Meter,
+    private readonly meter: EvaluationMeter,
   ) {}
 
-  all(): Value {
+  all(): PyValue {
     const value = this.value(0);
     this.match(SPACE);
     if (this.at < this.text.length) throw this.error('Extra data');
@@ -188,8 +190,8 @@ class Reader {
     return JSON.parse(found[0]) as string;
   }
 
-  private value(depth: number): Value {
-    if (depth > DEPTH_MAX) throw limitFault(`JSON nested more than ${DEPTH_MAX} levels deep`);
+  private value(depth: number): PyValue {
+    if (depth > DEPTH_MAX) throw interpreterLimitError(`JSON nested more than ${DEPTH_MAX} levels deep`);
     this.meter.step();
     this.match(SPACE);
     const char = this.text[this.at];
@@ -204,9 +206,9 @@ class Reader {
     return new Float(Number(number[0]));
   }
 
-  private list(depth: number): Value {
+  private list(depth: number): PyValue {
     this.at++;
-    const items: Value[] = [];
+    const items: PyValue[] = [];
     if (this.accept(']')) return items;
     do items.push(this.value(depth + 1));
     while (this.accept(','));
@@ -214,7 +216,7 @@ class Reader {
     return items;
   }
 
-  private dict(depth: number): Value {
+  private dict(depth: number): PyValue {
     this.at++;
     const dict = new Dict();
     if (this.accept('}')) return dict;
@@ -228,12 +230,12 @@ class Reader {
   }
 }
 
-const loads = define('loads', 's encoding?', ([given], meter) => {
-  const text = plain(given ?? null);
+const loads = defineBuiltin('loads', 's encoding?', ([given], meter) => {
+  const text = toPlainValue(given ?? null);
   if (typeof text !== 'string') {
     throw typeError(`the JSON object must be str, bytes or bytearray, not ${typeName(given ?? null)}`);
   }
-  meter.size(text.length, WEIGHT.character);
+  meter.size(text.length, MEMORY_WEIGHT.character);
   return new Reader(text, meter).all();
 });
 
@@ -247,13 +249,13 @@ const dump = new Callable('dump', ({ positional, named }, meter) => {
   return null;
 });
 
-export const JSON_MEMBERS: readonly [string, Value][] = [
+export const JSON_MODULE: readonly [string, PyValue][] = [
   ['dump', dump],
   ['dumps', dumps],
   ['loads', loads],
   [
     'load',
-    define('load', 'fp', ([file = null], meter) =>
+    defineBuiltin('load', 'fp', ([file = null], meter) =>
       call(loads, [call(meter.attribute(file, 'read') ?? null, [], meter)], meter),
     ),
   ],

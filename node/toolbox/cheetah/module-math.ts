@@ -1,15 +1,15 @@
 /** Python's `math` module. */
 import { overflowError, typeError, valueError } from './errors.js';
-import { define, wholeOf } from './functions.js';
-import { iterate } from './iterate.js';
-import { integer } from './numbers.js';
-import { arithmetic } from './operators.js';
+import { defineBuiltin, expectPyInt } from './functions.js';
+import { collectIterable } from './iterate.js';
+import { normalizePyInt } from './numbers.js';
+import { applyBinaryOperator } from './operators.js';
 import { exp, log, log10, pow } from './rounded-math.js';
-import { Float, type Meter, numeric, plain, typeName, type Value } from './values.js';
+import { type EvaluationMeter, Float, type PyValue, toJsNumber, toPlainValue, typeName } from './values.js';
 
-function real(given: Value | undefined): number {
-  const value = plain(given ?? null, new Float(0));
-  const number = numeric(value);
+function real(given: PyValue | undefined): number {
+  const value = toPlainValue(given ?? null, new Float(0));
+  const number = toJsNumber(value);
   if (number === undefined) throw typeError(`must be real number, not ${typeName(value)}`);
   return Number(number);
 }
@@ -20,10 +20,10 @@ function checked(result: number, ...args: number[]): Float {
   return new Float(result);
 }
 
-function simple(name: string, body: (x: number) => number): [string, Value] {
+function simple(name: string, body: (x: number) => number): [string, PyValue] {
   return [
     name,
-    define(name, 'x', ([given]) => {
+    defineBuiltin(name, 'x', ([given]) => {
       const x = real(given);
       return checked(body(x), x);
     }),
@@ -31,14 +31,14 @@ function simple(name: string, body: (x: number) => number): [string, Value] {
 }
 
 /** Defines a function that rounds to an integer. In Python 2, `ceil` and `floor` return a float. */
-function whole(name: string, body: (x: number) => number): [string, Value] {
+function whole(name: string, body: (x: number) => number): [string, PyValue] {
   return [
     name,
-    define(name, 'x', ([given], meter) => {
-      const value = plain(given ?? null, new Float(0));
+    defineBuiltin(name, 'x', ([given], meter) => {
+      const value = toPlainValue(given ?? null, new Float(0));
       const exact = typeof value === 'number' || typeof value === 'bigint';
       if (meter.python === 2 && name !== 'trunc') return new Float(body(real(value)));
-      return exact ? value : integer(body(real(value)));
+      return exact ? value : normalizePyInt(body(real(value)));
     }),
   ];
 }
@@ -50,15 +50,15 @@ function positive(x: number): number {
 
 const logarithm = (x: number) => log(positive(x));
 
-function big(given: Value | undefined, name: string): bigint {
-  const value = plain(given ?? null, 0);
+function big(given: PyValue | undefined, name: string): bigint {
+  const value = toPlainValue(given ?? null, 0);
   if (typeof value !== 'number' && typeof value !== 'bigint' && typeof value !== 'boolean') {
     throw typeError(`'${typeName(value)}' object cannot be interpreted as an integer in ${name}()`);
   }
   return BigInt(value);
 }
 
-function gcd(values: readonly bigint[], meter: Meter): bigint {
+function gcd(values: readonly bigint[], meter: EvaluationMeter): bigint {
   return values.reduce((a, b) => {
     let [x, y] = [a < 0n ? -a : a, b < 0n ? -b : b];
     while (y !== 0n) {
@@ -87,7 +87,7 @@ function exactSum(numbers: readonly number[]): number {
   return partials.reduceRight((sum, part) => sum + part, 0);
 }
 
-function closeEnough([a, b, relative, absolute]: (Value | undefined)[]): boolean {
+function closeEnough([a, b, relative, absolute]: (PyValue | undefined)[]): boolean {
   const [x, y] = [real(a), real(b)];
   if (x === y) return true;
   const tolerance = Math.max(
@@ -97,7 +97,7 @@ function closeEnough([a, b, relative, absolute]: (Value | undefined)[]): boolean
   return Number.isFinite(x) && Number.isFinite(y) && Math.abs(x - y) <= tolerance;
 }
 
-export const MATH: readonly [string, Value][] = [
+export const MATH_MODULE: readonly [string, PyValue][] = [
   ['pi', new Float(Math.PI)],
   ['e', new Float(Math.E)],
   ['tau', new Float(Math.PI * 2)],
@@ -120,50 +120,60 @@ export const MATH: readonly [string, Value][] = [
   simple('radians', (x) => (x * Math.PI) / 180),
   [
     'log',
-    define('log', 'x base?', ([given, base]) => {
+    defineBuiltin('log', 'x base?', ([given, base]) => {
       const x = logarithm(real(given));
       return new Float(base === undefined ? x : x / logarithm(real(base)));
     }),
   ],
   [
     'pow',
-    define('pow', 'x y', ([a, b]) => {
+    defineBuiltin('pow', 'x y', ([a, b]) => {
       const [x, y] = [real(a), real(b)];
       return checked(x === 1 ? 1 : pow(x, y), x, y);
     }),
   ],
-  ['fmod', define('fmod', 'x y', ([a, b]) => checked(real(a) % real(b), real(a), real(b)))],
-  ['hypot', define('hypot', 'x y', ([a, b]) => new Float(Math.hypot(real(a), real(b))))],
+  ['fmod', defineBuiltin('fmod', 'x y', ([a, b]) => checked(real(a) % real(b), real(a), real(b)))],
+  ['hypot', defineBuiltin('hypot', 'x y', ([a, b]) => new Float(Math.hypot(real(a), real(b))))],
   [
     'copysign',
-    define('copysign', 'x y', ([a, b]) => {
+    defineBuiltin('copysign', 'x y', ([a, b]) => {
       const y = real(b);
       return new Float(Math.abs(real(a)) * (y < 0 || Object.is(y, -0) ? -1 : 1));
     }),
   ],
-  ['isnan', define('isnan', 'x', ([x]) => Number.isNaN(real(x)))],
-  ['isinf', define('isinf', 'x', ([x]) => Math.abs(real(x)) === Number.POSITIVE_INFINITY)],
-  ['isfinite', define('isfinite', 'x', ([x]) => Number.isFinite(real(x)))],
-  ['isclose', define('isclose', 'a b rel_tol? abs_tol?', closeEnough)],
-  ['gcd', define('gcd', 'a b', ([a, b], meter) => integer(gcd([big(a, 'gcd'), big(b, 'gcd')], meter)))],
+  ['isnan', defineBuiltin('isnan', 'x', ([x]) => Number.isNaN(real(x)))],
+  ['isinf', defineBuiltin('isinf', 'x', ([x]) => Math.abs(real(x)) === Number.POSITIVE_INFINITY)],
+  ['isfinite', defineBuiltin('isfinite', 'x', ([x]) => Number.isFinite(real(x)))],
+  ['isclose', defineBuiltin('isclose', 'a b rel_tol? abs_tol?', closeEnough)],
+  ['gcd', defineBuiltin('gcd', 'a b', ([a, b], meter) => normalizePyInt(gcd([big(a, 'gcd'), big(b, 'gcd')], meter)))],
   [
     'factorial',
-    define('factorial', 'x', ([given], meter) => {
-      const x = wholeOf(given, 'factorial()');
+    defineBuiltin('factorial', 'x', ([given], meter) => {
+      const x = expectPyInt(given, 'factorial()');
       if (x < 0) throw valueError('factorial() not defined for negative values');
       let product: number | bigint = 1;
       for (let i = 2; i <= x; i++) {
         meter.step();
-        product = integer(BigInt(product) * BigInt(i));
+        product = normalizePyInt(BigInt(product) * BigInt(i));
       }
       return product;
     }),
   ],
   [
     'prod',
-    define('prod', 'iterable start?', ([items = null, start = 1], meter) =>
-      iterate(items, meter).reduce<Value>((product, item) => arithmetic('*', product, item, meter), start),
+    defineBuiltin('prod', 'iterable start?', ([items = null, start = 1], meter) =>
+      collectIterable(items, meter).reduce<PyValue>(
+        (product, item) => applyBinaryOperator('*', product, item, meter),
+        start,
+      ),
     ),
   ],
-  ['fsum', define('fsum', 'iterable', ([items = null], meter) => new Float(exactSum(iterate(items, meter).map(real))))],
+  [
+    'fsum',
+    defineBuiltin(
+      'fsum',
+      'iterable',
+      ([items = null], meter) => new Float(exactSum(collectIterable(items, meter).map(real))),
+    ),
+  ],
 ];

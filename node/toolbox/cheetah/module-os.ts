@@ -1,13 +1,14 @@
-/** Python's `os.path` for POSIX paths. It never accesses the disk: file queries go to the caller's `FileFacts`. */
+/** Python's `os.path` for POSIX paths. It never accesses the disk: file queries go to the caller's `TemplateFileAccess`. */
 import { typeError } from './errors.js';
-import { define, textOf } from './functions.js';
-import { iterate } from './iterate.js';
-import { sizeOf } from './module-system.js';
-import { Callable, type Meter, plain, Tuple, type Value, WEIGHT } from './values.js';
+import { defineBuiltin, expectPyString } from './functions.js';
+import { collectIterable } from './iterate.js';
+import { getTemplateFileSize } from './module-system.js';
+import { Callable, type EvaluationMeter, MEMORY_WEIGHT, type PyValue, Tuple, toPlainValue } from './values.js';
 
-const pathText = (given: Value | undefined) => textOf(given, 'expected str, bytes or os.PathLike object; the path');
+const pathText = (given: PyValue | undefined) =>
+  expectPyString(given, 'expected str, bytes or os.PathLike object; the path');
 
-function joined(paths: readonly Value[]): string {
+function joined(paths: readonly PyValue[]): string {
   const [first = '', ...rest] = paths.map(pathText);
   let path = first;
   for (const part of rest) {
@@ -58,25 +59,25 @@ function relative(path: string, start: string): string {
   return parts.join('/') || '.';
 }
 
-function commonPrefix(items: readonly Value[]): string {
+function commonPrefix(items: readonly PyValue[]): string {
   const [first = '', ...rest] = items.map(pathText);
   let length = first.length;
   for (const other of rest) while (!other.startsWith(first.slice(0, length))) length--;
   return first.slice(0, length);
 }
 
-function path(name: string, body: (path: string, meter: Meter) => Value): [string, Value] {
-  return [name, define(name, 'path', ([given], meter) => body(pathText(given), meter))];
+function path(name: string, body: (path: string, meter: EvaluationMeter) => PyValue): [string, PyValue] {
+  return [name, defineBuiltin(name, 'path', ([given], meter) => body(pathText(given), meter))];
 }
 
-export const OS_PATH: readonly [string, Value][] = [
+export const OS_PATH_MODULE: readonly [string, PyValue][] = [
   [
     'join',
     new Callable('join', ({ positional }, meter) => {
       meter.step(1 + positional.length);
       if (positional.length === 0) throw typeError("join() missing 1 required positional argument: 'a'");
       const path = joined(positional);
-      meter.size(path.length, WEIGHT.character);
+      meter.size(path.length, MEMORY_WEIGHT.character);
       return path;
     }),
   ],
@@ -94,16 +95,18 @@ export const OS_PATH: readonly [string, Value][] = [
   path('isfile', (given, { files }) => files.isFile(given)),
   path('isdir', (given, { files }) => files.isFolder(given)),
   path('islink', () => false),
-  path('getsize', sizeOf),
+  path('getsize', getTemplateFileSize),
   [
     'relpath',
-    define('relpath', 'path start?', ([given, start]) =>
+    defineBuiltin('relpath', 'path start?', ([given, start]) =>
       relative(pathText(given), start === undefined ? '.' : pathText(start)),
     ),
   ],
   [
     'commonprefix',
-    define('commonprefix', 'list', ([items = null], meter) => commonPrefix(iterate(plain(items), meter))),
+    defineBuiltin('commonprefix', 'list', ([items = null], meter) =>
+      commonPrefix(collectIterable(toPlainValue(items), meter)),
+    ),
   ],
   ['sep', '/'],
   ['extsep', '.'],
@@ -112,7 +115,7 @@ export const OS_PATH: readonly [string, Value][] = [
 ];
 
 /** Resolves a path against the job's folder. Relative paths throw in labels and filters, which have no folder. */
-function absolute(path: string, { scratch }: Meter): string {
+function absolute(path: string, { scratch }: EvaluationMeter): string {
   if (path.startsWith('/')) return normal(path);
   if (!scratch.folder.startsWith('/')) throw typeError('a relative path cannot be resolved outside a job');
   return normal(`${scratch.folder}/${path}`);

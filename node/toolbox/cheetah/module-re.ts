@@ -1,25 +1,34 @@
 /** Python's `re` module: pattern objects, match objects and the module-level functions. */
 import { indexError, PythonError, typeError } from './errors.js';
-import { call, define, textOf, wholeOf } from './functions.js';
-import { lazily } from './iterate.js';
-import { Input, type MatchMode, runRegex } from './regex-machine.js';
-import { type Program, programOf } from './regex-program.js';
-import { FLAGS, regexError } from './regex-syntax.js';
-import { lengthOfText, quote } from './text.js';
-import { Callable, Dict, type Meter, PyObject, plain, Tuple, type Value, WEIGHT } from './values.js';
+import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { toIteratorOrPy2List } from './iterate.js';
+import { type MatchMode, RegexInput, runRegex } from './regex-machine.js';
+import { compileRegexCached, type RegexProgram } from './regex-program.js';
+import { REGEX_FLAGS, regexError } from './regex-syntax.js';
+import { codePointLength, quotePythonString } from './text.js';
+import {
+  Callable,
+  Dict,
+  type EvaluationMeter,
+  MEMORY_WEIGHT,
+  PyObject,
+  type PyValue,
+  Tuple,
+  toPlainValue,
+} from './values.js';
 
 class MatchValue extends PyObject {
   readonly typeName = 're.Match';
   constructor(
     readonly pattern: PatternValue,
-    readonly input: Input,
+    readonly input: RegexInput,
     readonly slots: readonly number[],
   ) {
     super();
   }
 
   override repr(): string {
-    return `<re.Match object; span=(${this.slots[0]}, ${this.slots[1]}), match=${quote(this.part(0) ?? '')}>`;
+    return `<re.Match object; span=(${this.slots[0]}, ${this.slots[1]}), match=${quotePythonString(this.part(0) ?? '')}>`;
   }
 
   part(index: number): string | undefined {
@@ -27,25 +36,25 @@ class MatchValue extends PyObject {
     return from < 0 || to < 0 ? undefined : this.input.slice(from, to);
   }
 
-  indexOf(given: Value): number {
-    const value = plain(given);
+  indexOf(given: PyValue): number {
+    const value = toPlainValue(given);
     const { program } = this.pattern;
     const index = typeof value === 'string' ? program.names.get(value) : value;
     if (typeof index !== 'number' || index < 0 || index > program.groups) throw indexError('no such group');
     return index;
   }
 
-  override item(key: Value): Value {
+  override item(key: PyValue): PyValue {
     return this.part(this.indexOf(key)) ?? null;
   }
 
-  groups(otherwise: Value): Tuple {
+  groups(otherwise: PyValue): Tuple {
     const { groups } = this.pattern.program;
     return new Tuple(Array.from({ length: groups }, (_, i) => this.part(i + 1) ?? otherwise));
   }
 
-  attribute(name: string): Value | undefined {
-    const at = (which: 0 | 1) => (given: Value | undefined) => this.slots[this.indexOf(given ?? 0) * 2 + which] ?? -1;
+  attribute(name: string): PyValue | undefined {
+    const at = (which: 0 | 1) => (given: PyValue | undefined) => this.slots[this.indexOf(given ?? 0) * 2 + which] ?? -1;
     switch (name) {
       case 'group':
         return new Callable('group', ({ positional }) => {
@@ -53,21 +62,21 @@ class MatchValue extends PyObject {
           return new Tuple(positional.map((one) => this.item(one)));
         });
       case 'groups':
-        return define('groups', 'default?', ([otherwise = null]) => this.groups(otherwise));
+        return defineBuiltin('groups', 'default?', ([otherwise = null]) => this.groups(otherwise));
       case 'groupdict':
-        return define('groupdict', 'default?', ([otherwise = null]) => {
+        return defineBuiltin('groupdict', 'default?', ([otherwise = null]) => {
           const pairs = [...this.pattern.program.names];
-          return new Dict(pairs.map(([key, index]): [Value, Value] => [key, this.part(index) ?? otherwise]));
+          return new Dict(pairs.map(([key, index]): [PyValue, PyValue] => [key, this.part(index) ?? otherwise]));
         });
       case 'start':
-        return define('start', 'group?', ([group]) => at(0)(group));
+        return defineBuiltin('start', 'group?', ([group]) => at(0)(group));
       case 'end':
-        return define('end', 'group?', ([group]) => at(1)(group));
+        return defineBuiltin('end', 'group?', ([group]) => at(1)(group));
       case 'span':
-        return define('span', 'group?', ([group]) => new Tuple([at(0)(group), at(1)(group)]));
+        return defineBuiltin('span', 'group?', ([group]) => new Tuple([at(0)(group), at(1)(group)]));
       case 'expand':
-        return define('expand', 'template', ([template]) =>
-          expander(textOf(template, 'template'), this.pattern.program)(this),
+        return defineBuiltin('expand', 'template', ([template]) =>
+          expander(expectPyString(template, 'template'), this.pattern.program)(this),
         );
       case 'string':
         return this.input.text;
@@ -89,26 +98,32 @@ class MatchValue extends PyObject {
 
 export class PatternValue extends PyObject {
   readonly typeName = 're.Pattern';
-  constructor(readonly program: Program) {
+  constructor(readonly program: RegexProgram) {
     super();
   }
 
   override repr(): string {
-    return `re.compile(${quote(this.program.pattern)})`;
+    return `re.compile(${quotePythonString(this.program.pattern)})`;
   }
 
-  match(text: string, start: number, search: boolean, mode: MatchMode, meter: Meter): MatchValue | undefined {
-    return this.from(new Input(text), start, search, mode, meter);
+  match(text: string, start: number, search: boolean, mode: MatchMode, meter: EvaluationMeter): MatchValue | undefined {
+    return this.from(new RegexInput(text), start, search, mode, meter);
   }
 
-  from(input: Input, start: number, search: boolean, mode: MatchMode, meter: Meter): MatchValue | undefined {
+  from(
+    input: RegexInput,
+    start: number,
+    search: boolean,
+    mode: MatchMode,
+    meter: EvaluationMeter,
+  ): MatchValue | undefined {
     const slots = runRegex(this.program, input, start, search, mode, meter);
     return slots && new MatchValue(this, input, slots);
   }
 
   /** Yields up to `most` non-overlapping matches; 0 means no limit. */
-  *all(input: Input, most: number, meter: Meter): Generator<MatchValue> {
-    meter.size(input.codes.length, WEIGHT.character);
+  *all(input: RegexInput, most: number, meter: EvaluationMeter): Generator<MatchValue> {
+    meter.size(input.codes.length, MEMORY_WEIGHT.character);
     let at = 0;
     let advance = false;
     for (let count = 0; at <= input.codes.length && (most === 0 || count < most); count++) {
@@ -120,33 +135,33 @@ export class PatternValue extends PyObject {
     }
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     if (name === 'pattern') return this.program.pattern;
-    if (name === 'flags') return this.program.flags | FLAGS.U;
+    if (name === 'flags') return this.program.flags | REGEX_FLAGS.U;
     if (name === 'groups') return this.program.groups;
     if (name === 'groupindex') return new Dict(this.program.names);
     const method = METHODS.get(name);
     if (!method) return undefined;
-    return define(name, method.signature, (args, meter) => method.body(this, args, meter));
+    return defineBuiltin(name, method.signature, (args, meter) => method.body(this, args, meter));
   }
 }
 
 interface PatternMethod {
   signature: string;
-  body: (pattern: PatternValue, args: (Value | undefined)[], meter: Meter) => Value;
+  body: (pattern: PatternValue, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
 }
 
 function matcher(search: boolean, full: boolean): PatternMethod['body'] {
   return (pattern, [given, from, to], meter) => {
-    const whole = textOf(given, 'expected string or bytes-like object: the input');
-    const text = to === undefined ? whole : Array.from(whole).slice(0, wholeOf(to, 'endpos')).join('');
-    const start = Math.min(lengthOfText(text), Math.max(0, from === undefined ? 0 : wholeOf(from, 'pos')));
-    meter.size(text.length, WEIGHT.character);
+    const whole = expectPyString(given, 'expected string or bytes-like object: the input');
+    const text = to === undefined ? whole : Array.from(whole).slice(0, expectPyInt(to, 'endpos')).join('');
+    const start = Math.min(codePointLength(text), Math.max(0, from === undefined ? 0 : expectPyInt(from, 'pos')));
+    meter.size(text.length, MEMORY_WEIGHT.character);
     return pattern.match(text, start, search, { full }, meter) ?? null;
   };
 }
 
-const countOf = (given: Value | undefined) => (given === undefined ? 0 : Math.max(0, wholeOf(given, 'count')));
+const countOf = (given: PyValue | undefined) => (given === undefined ? 0 : Math.max(0, expectPyInt(given, 'count')));
 
 const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
   ['match', { signature: 'string pos? endpos?', body: matcher(false, false) }],
@@ -158,8 +173,8 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
       signature: 'string',
       body: (pattern, [text], meter) => {
         const { groups } = pattern.program;
-        const found: Value[] = [];
-        for (const match of pattern.all(new Input(textOf(text, 'the text')), 0, meter)) {
+        const found: PyValue[] = [];
+        for (const match of pattern.all(new RegexInput(expectPyString(text, 'the text')), 0, meter)) {
           meter.fits(found.length + 1);
           found.push(groups === 0 ? (match.part(0) ?? '') : groups === 1 ? (match.part(1) ?? '') : match.groups(''));
         }
@@ -172,8 +187,8 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
     {
       signature: 'string',
       body: (pattern, [text], meter) => {
-        const all = pattern.all(new Input(textOf(text, 'the text')), 0, meter);
-        return lazily('callable_iterator', meter, () => {
+        const all = pattern.all(new RegexInput(expectPyString(text, 'the text')), 0, meter);
+        return toIteratorOrPy2List('callable_iterator', meter, () => {
           const { done, value } = all.next();
           return done ? undefined : value;
         });
@@ -196,9 +211,9 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
     {
       signature: 'string maxsplit?',
       body: (pattern, [given, most], meter) => {
-        const parts: Value[] = [];
+        const parts: PyValue[] = [];
         let from = 0;
-        const input = new Input(textOf(given, 'the text'));
+        const input = new RegexInput(expectPyString(given, 'the text'));
         for (const match of pattern.all(input, countOf(most), meter)) {
           parts.push(input.slice(from, match.slots[0] ?? 0), ...match.groups(null).items);
           meter.fits(parts.length);
@@ -213,18 +228,18 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
 
 function substituted(
   pattern: PatternValue,
-  [by, given, count]: (Value | undefined)[],
-  meter: Meter,
+  [by, given, count]: (PyValue | undefined)[],
+  meter: EvaluationMeter,
 ): { text: string; count: number } {
-  const input = new Input(textOf(given, 'expected string or bytes-like object: the input'));
-  const replacement = plain(by ?? null);
+  const input = new RegexInput(expectPyString(given, 'expected string or bytes-like object: the input'));
+  const replacement = toPlainValue(by ?? null);
   const expand = typeof replacement === 'string' ? expander(replacement, pattern.program) : undefined;
   const parts: string[] = [];
   let from = 0;
   let length = 0;
   let times = 0;
   for (const match of pattern.all(input, countOf(count), meter)) {
-    const result = expand ? expand(match) : textOf(call(replacement, [match], meter), 'the replacement');
+    const result = expand ? expand(match) : expectPyString(call(replacement, [match], meter), 'the replacement');
     const before = input.slice(from, match.slots[0] ?? 0);
     parts.push(before, result);
     length += before.length + result.length;
@@ -239,14 +254,14 @@ function substituted(
 
 const REFERENCE = /\\(?:g<([^>]*)>|(0[0-7]{0,2}|[0-3][0-7]{2})|(\d{1,2})|([\s\S]?))/g;
 
-function expander(template: string, program: Program): (match: MatchValue) => string {
+function expander(template: string, program: RegexProgram): (match: MatchValue) => string {
   if (!template.includes('\\')) return () => template;
-  const parts = replacementParts(template, program);
+  const parts = parseRegexReplacement(template, program);
   return (match) => parts.map((part) => (typeof part === 'string' ? part : (match.part(part) ?? ''))).join('');
 }
 
 /** Parses a replacement with `\1`, `\g<name>` and escapes into literal texts and group numbers. */
-export function replacementParts(template: string, program: Program): (string | number)[] {
+export function parseRegexReplacement(template: string, program: RegexProgram): (string | number)[] {
   const parts: (string | number)[] = [];
   let from = 0;
   for (const found of template.matchAll(REFERENCE)) {
@@ -261,7 +276,7 @@ export function replacementParts(template: string, program: Program): (string | 
   return parts;
 }
 
-function groupIndex(name: string, program: Program): number {
+function groupIndex(name: string, program: RegexProgram): number {
   const index = /^\d+$/.test(name) ? Number(name) : program.names.get(name);
   if (index === undefined) throw indexError(`unknown group name '${name}'`);
   if (index > program.groups) throw regexError(`invalid group reference ${index}`);
@@ -276,22 +291,22 @@ function escapeOf(char: string): string {
   return `\\${char}`;
 }
 
-function patternOf(given: Value | undefined, flags: Value | undefined): PatternValue {
-  const number = flags === undefined ? 0 : wholeOf(flags, 'flags');
+function patternOf(given: PyValue | undefined, flags: PyValue | undefined): PatternValue {
+  const number = flags === undefined ? 0 : expectPyInt(flags, 'flags');
   if (given instanceof PatternValue) {
     if (number !== 0) throw new PythonError('ValueError', 'cannot process flags argument with a compiled pattern');
     return given;
   }
-  const pattern = plain(given ?? null);
+  const pattern = toPlainValue(given ?? null);
   if (typeof pattern !== 'string') throw typeError('first argument must be string or compiled pattern');
-  return new PatternValue(programOf(pattern, number));
+  return new PatternValue(compileRegexCached(pattern, number));
 }
 
-function functions(): [string, Value][] {
-  return [...METHODS].map(([name, { body, signature }]): [string, Value] => {
+function functions(): [string, PyValue][] {
+  return [...METHODS].map(([name, { body, signature }]): [string, PyValue] => {
     // Module-level functions take the pattern first, and `flags` instead of `pos` and `endpos`.
     const words = `pattern ${signature.replace(/ pos\? endpos\?/, '')} flags?`;
-    const result = define(name, words, ([pattern, ...args], meter) =>
+    const result = defineBuiltin(name, words, ([pattern, ...args], meter) =>
       body(patternOf(pattern, args.pop()), args, meter),
     );
     return [name, result];
@@ -311,23 +326,23 @@ const LETTERS = {
 /**
  * Implements `re.escape`. Python 2 escapes all non-alphanumerics; Python 3.7 and later escape only special characters.
  */
-const escapeText = define('escape', 'pattern', ([given], meter) => {
-  const text = textOf(given, 'the text');
-  meter.size(text.length * 2, WEIGHT.character);
+const escapeText = defineBuiltin('escape', 'pattern', ([given], meter) => {
+  const text = expectPyString(given, 'the text');
+  meter.size(text.length * 2, MEMORY_WEIGHT.character);
   const special = meter.python === 2 ? /[^A-Za-z0-9]/g : /[()[\]{}?*+\-|^$\\.&~# \t\n\r\v\f]/g;
   return text.replace(special, (char) => `\\${char}`);
 });
 
-export function reMembers(error: Value): [string, Value][] {
+export function createReModule(error: PyValue): [string, PyValue][] {
   return [
     ...functions(),
-    ['compile', define('compile', 'pattern flags?', ([pattern, flags]) => patternOf(pattern, flags))],
+    ['compile', defineBuiltin('compile', 'pattern flags?', ([pattern, flags]) => patternOf(pattern, flags))],
     ['escape', escapeText],
-    ['purge', define('purge', '', () => null)],
+    ['purge', defineBuiltin('purge', '', () => null)],
     ['error', error],
-    ...(Object.keys(LETTERS) as (keyof typeof LETTERS)[]).flatMap((letter): [string, Value][] => [
-      [letter, FLAGS[letter]],
-      [LETTERS[letter], FLAGS[letter]],
+    ...(Object.keys(LETTERS) as (keyof typeof LETTERS)[]).flatMap((letter): [string, PyValue][] => [
+      [letter, REGEX_FLAGS[letter]],
+      [LETTERS[letter], REGEX_FLAGS[letter]],
     ]),
   ];
 }

@@ -1,9 +1,9 @@
 /** Python's `string`, `shlex` and `textwrap` modules, and a few harmless constants of `sys`. */
 import { valueError } from './errors.js';
-import { call, define, textOf } from './functions.js';
-import { iterate } from './iterate.js';
-import { makeTranslation } from './string-methods.js';
-import { Callable, type Meter, plain, Tuple, type Value, WEIGHT } from './values.js';
+import { call, defineBuiltin, expectPyString } from './functions.js';
+import { collectIterable } from './iterate.js';
+import { createTranslationTable } from './string-methods.js';
+import { Callable, type EvaluationMeter, MEMORY_WEIGHT, type PyValue, Tuple, toPlainValue } from './values.js';
 
 const LOWER = 'abcdefghijklmnopqrstuvwxyz';
 const UPPER = LOWER.toUpperCase();
@@ -12,16 +12,16 @@ const PUNCTUATION = '!"#$%&\'()*+,-./:;<=>?@[\\]^_`{|}~';
 const WHITESPACE = ' \t\n\r\v\f';
 
 /** Exposes a string method as a Python 2 module function, such as `string.upper(s)`. */
-function old(name: string): [string, Value] {
+function old(name: string): [string, PyValue] {
   return [
     name,
     new Callable(name, ({ positional: [self = null, ...args] }, meter) =>
-      call(meter.attribute(plain(self), name) ?? null, args, meter),
+      call(meter.attribute(toPlainValue(self), name) ?? null, args, meter),
     ),
   ];
 }
 
-export const STRING: readonly [string, Value][] = [
+export const STRING_MODULE: readonly [string, PyValue][] = [
   ['ascii_letters', LOWER + UPPER],
   ['ascii_lowercase', LOWER],
   ['ascii_uppercase', UPPER],
@@ -36,18 +36,18 @@ export const STRING: readonly [string, Value][] = [
   ['printable', DIGITS + LOWER + UPPER + PUNCTUATION + WHITESPACE],
   [
     'capwords',
-    define('capwords', 's sep?', ([given, by], meter) => {
-      const text = textOf(given, 'the text');
-      const separator = by === undefined || by === null ? undefined : textOf(by, 'sep');
+    defineBuiltin('capwords', 's sep?', ([given, by], meter) => {
+      const text = expectPyString(given, 'the text');
+      const separator = by === undefined || by === null ? undefined : expectPyString(by, 'sep');
       const words = separator === undefined ? text.trim().split(/\s+/) : text.split(separator);
-      meter.size(text.length, WEIGHT.character);
+      meter.size(text.length, MEMORY_WEIGHT.character);
       return words.map((word) => word.slice(0, 1).toUpperCase() + word.slice(1).toLowerCase()).join(separator ?? ' ');
     }),
   ],
-  ['maketrans', new Callable('maketrans', ({ positional }) => makeTranslation(positional))],
+  ['maketrans', new Callable('maketrans', ({ positional }) => createTranslationTable(positional))],
   [
     'join',
-    define('join', 'words sep?', ([words = null, by = ' '], meter) =>
+    defineBuiltin('join', 'words sep?', ([words = null, by = ' '], meter) =>
       call(meter.attribute(by, 'join') ?? null, [words], meter),
     ),
   ],
@@ -62,8 +62,8 @@ function quoted(text: string): string {
 }
 
 /** Splits text into words like a POSIX shell. */
-function words(text: string, comments: boolean, meter: Meter): string[] {
-  meter.size(text.length, WEIGHT.character);
+function words(text: string, comments: boolean, meter: EvaluationMeter): string[] {
+  meter.size(text.length, MEMORY_WEIGHT.character);
   const found: string[] = [];
   let word: string | undefined;
   for (let at = 0; at < text.length; at++) {
@@ -90,19 +90,19 @@ function words(text: string, comments: boolean, meter: Meter): string[] {
   return found;
 }
 
-export const SHLEX: readonly [string, Value][] = [
-  ['quote', define('quote', 's', ([text]) => quoted(textOf(text, 'the text')))],
+export const SHLEX_MODULE: readonly [string, PyValue][] = [
+  ['quote', defineBuiltin('quote', 's', ([text]) => quoted(expectPyString(text, 'the text')))],
   [
     'split',
-    define('split', 's comments?', ([text, comments], meter) =>
-      words(textOf(text, 'the text'), comments === true, meter),
+    defineBuiltin('split', 's comments?', ([text, comments], meter) =>
+      words(expectPyString(text, 'the text'), comments === true, meter),
     ),
   ],
   [
     'join',
-    define('join', 'split_command', ([items = null], meter) =>
-      iterate(items, meter)
-        .map((item) => quoted(textOf(item, 'a word')))
+    defineBuiltin('join', 'split_command', ([items = null], meter) =>
+      collectIterable(items, meter)
+        .map((item) => quoted(expectPyString(item, 'a word')))
         .join(' '),
     ),
   ],
@@ -117,20 +117,20 @@ function dedented(text: string): string {
   return lines.map((line) => line.slice(line === '' ? 0 : length)).join('\n');
 }
 
-export const TEXTWRAP: readonly [string, Value][] = [
-  ['dedent', define('dedent', 'text', ([text]) => dedented(textOf(text, 'the text')))],
+export const TEXTWRAP_MODULE: readonly [string, PyValue][] = [
+  ['dedent', defineBuiltin('dedent', 'text', ([text]) => dedented(expectPyString(text, 'the text')))],
   [
     'indent',
-    define('indent', 'text prefix', ([text, prefix], meter) => {
-      const lines = textOf(text, 'the text').split(/(?<=\n)/);
-      const lead = textOf(prefix, 'the prefix');
-      meter.size(lines.length * lead.length, WEIGHT.character);
+    defineBuiltin('indent', 'text prefix', ([text, prefix], meter) => {
+      const lines = expectPyString(text, 'the text').split(/(?<=\n)/);
+      const lead = expectPyString(prefix, 'the prefix');
+      meter.size(lines.length * lead.length, MEMORY_WEIGHT.character);
       return lines.map((line) => (line.trim() === '' ? line : lead + line)).join('');
     }),
   ],
 ];
 
-export const SYS: readonly [string, Value][] = [
+export const SYS_MODULE: readonly [string, PyValue][] = [
   ['maxsize', 9223372036854775807n],
   ['maxint', 9223372036854775807n],
   ['byteorder', 'little'],

@@ -2,9 +2,9 @@
  * `datetime` and `time`, which wrappers use to put a date into names. The time is that of the job's submission, in UTC,
  * so that every node renders the same command.
  */
-import { overflowError, typeError, unsupported, valueError } from './errors.js';
-import { define, textOf, wholeOf } from './functions.js';
-import { Callable, Float, type Meter, numeric, PyObject, plain, type Value } from './values.js';
+import { overflowError, typeError, unsupportedConstructError, valueError } from './errors.js';
+import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { Callable, type EvaluationMeter, Float, PyObject, type PyValue, toJsNumber, toPlainValue } from './values.js';
 
 const DAY_MS = 86_400_000;
 const UTC = 'UTC';
@@ -37,7 +37,7 @@ const FIELDS: ReadonlyMap<string, string> = new Map(
 const MONTHS = 'January February March April May June July August September October November December'.split(' ');
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 
-export class Moment extends PyObject {
+export class PyDateTime extends PyObject {
   constructor(
     readonly typeName: 'date' | 'datetime' | 'struct_time',
     private readonly ms: number,
@@ -50,22 +50,24 @@ export class Moment extends PyObject {
     return this.iso(' ');
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     const field = FIELDS.get(name);
     if (field) return Number(this.format(field));
     switch (name) {
       case 'strftime':
-        return define(name, 'format', ([format], meter) => this.format(textOf(format, 'the format'), meter));
+        return defineBuiltin(name, 'format', ([format], meter) =>
+          this.format(expectPyString(format, 'the format'), meter),
+        );
       case 'isoformat':
-        return define(name, 'sep?', ([separator = 'T']) => this.iso(textOf(separator, 'sep')));
+        return defineBuiltin(name, 'sep?', ([separator = 'T']) => this.iso(expectPyString(separator, 'sep')));
       case 'ctime':
-        return define(name, '', () => this.format('%c'));
+        return defineBuiltin(name, '', () => this.format('%c'));
       case 'date':
-        return define(name, '', () => dayOf(this.ms));
+        return defineBuiltin(name, '', () => dayOf(this.ms));
       case 'timestamp':
-        return define(name, '', () => new Float(this.ms / 1000));
+        return defineBuiltin(name, '', () => new Float(this.ms / 1000));
       case 'weekday':
-        return define(name, '', () => (Number(this.format('%w')) + 6) % 7);
+        return defineBuiltin(name, '', () => (Number(this.format('%w')) + 6) % 7);
       default:
         return undefined;
     }
@@ -75,18 +77,18 @@ export class Moment extends PyObject {
     return this.ms;
   }
 
-  override operate(operator: string, other: Value): Value | undefined {
-    if (operator === '-' && other instanceof Moment && other.typeName === this.typeName)
+  override operate(operator: string, other: PyValue): PyValue | undefined {
+    if (operator === '-' && other instanceof PyDateTime && other.typeName === this.typeName)
       return new Duration(this.ms - other.ms);
     if (!(other instanceof Duration) || (operator !== '+' && operator !== '-')) return undefined;
     const shift = this.typeName === 'date' ? other.days * DAY_MS : other.ms;
     const ms = operator === '+' ? this.ms + shift : this.ms - shift;
     const year = new Date(ms).getUTCFullYear();
     if (!(year >= 1 && year <= 9999)) throw overflowError('date value out of range');
-    return new Moment(this.typeName, ms, this.hasZone);
+    return new PyDateTime(this.typeName, ms, this.hasZone);
   }
 
-  override format(pattern: string, meter?: Meter): string {
+  override format(pattern: string, meter?: EvaluationMeter): string {
     // Charge for the worst case: a two-character directive expands to at most 24 characters.
     meter?.size(pattern.length * 12);
     const date = new Date(this.ms);
@@ -119,7 +121,7 @@ export class Moment extends PyObject {
     const expanded = pattern.replace(/%(.)/g, (whole, code: string) => COMPOSED[code] ?? whole);
     return expanded.replace(/%(-?)(.)/g, (whole, unpadded: string, code: string) => {
       const value = values[code];
-      if (value === undefined) throw unsupported(`the date format ${whole}`);
+      if (value === undefined) throw unsupportedConstructError(`the date format ${whole}`);
       return unpadded ? value.replace(/^[0 ]+(?=\d)/, '') : value;
     });
   }
@@ -137,12 +139,13 @@ class Duration extends PyObject {
 
   constructor(readonly ms: number) {
     super();
-    if (!Number.isSafeInteger(ms)) throw unsupported('a timedelta that is not a whole number of milliseconds');
+    if (!Number.isSafeInteger(ms))
+      throw unsupportedConstructError('a timedelta that is not a whole number of milliseconds');
     this.days = Math.floor(ms / DAY_MS);
   }
 
   override text(): string {
-    const time = new Moment('datetime', this.ms - this.days * DAY_MS).format(
+    const time = new PyDateTime('datetime', this.ms - this.days * DAY_MS).format(
       this.ms % 1000 ? '%-H:%M:%S.%f' : '%-H:%M:%S',
     );
     return this.days === 0 ? time : `${this.days} ${Math.abs(this.days) === 1 ? 'day' : 'days'}, ${time}`;
@@ -156,28 +159,28 @@ class Duration extends PyObject {
     return this.ms;
   }
 
-  override operate(operator: string, other: Value): Value | undefined {
+  override operate(operator: string, other: PyValue): PyValue | undefined {
     if (operator === '*' && typeof other === 'number') return new Duration(this.ms * other);
-    if (operator === '+' && other instanceof Moment) return other.operate(operator, this);
+    if (operator === '+' && other instanceof PyDateTime) return other.operate(operator, this);
     if (!(other instanceof Duration)) return undefined;
     if (operator === '+') return new Duration(this.ms + other.ms);
     return operator === '-' ? new Duration(this.ms - other.ms) : undefined;
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     if (name === 'days') return this.days;
     if (name === 'seconds') return Math.floor((this.ms - this.days * DAY_MS) / 1000);
-    return name === 'total_seconds' ? define(name, '', () => new Float(this.ms / 1000)) : undefined;
+    return name === 'total_seconds' ? defineBuiltin(name, '', () => new Float(this.ms / 1000)) : undefined;
   }
 }
 
-function secondsOf(given: Value, unitSeconds = 1): number {
-  const amount = numeric(plain(given, new Float(0)));
+function secondsOf(given: PyValue, unitSeconds = 1): number {
+  const amount = toJsNumber(toPlainValue(given, new Float(0)));
   if (amount === undefined) throw typeError('an amount of time must be a number');
   return Number(amount) * unitSeconds;
 }
 
-const timedelta = define(
+const timedelta = defineBuiltin(
   'timedelta',
   'days? seconds? microseconds? milliseconds? minutes? hours? weeks?',
   (given) => {
@@ -188,58 +191,59 @@ const timedelta = define(
   true,
 );
 
-function now({ scratch }: Meter): number {
-  if (scratch.now === undefined) throw unsupported('the current time outside a command or a configuration file');
+function now({ scratch }: EvaluationMeter): number {
+  if (scratch.now === undefined)
+    throw unsupportedConstructError('the current time outside a command or a configuration file');
   return Math.floor(scratch.now);
 }
 
-function dayOf(ms: number): Moment {
-  return new Moment('date', Math.floor(ms / DAY_MS) * DAY_MS);
+function dayOf(ms: number): PyDateTime {
+  return new PyDateTime('date', Math.floor(ms / DAY_MS) * DAY_MS);
 }
 
-function dateType(name: 'date' | 'datetime', signature: string, members: Record<string, Value>): Callable {
-  const { call } = define(name, signature, (given) => {
-    const [year = 0, month = 0, day = 0, ...time] = given.map((one) => wholeOf(one ?? 0, name));
+function dateType(name: 'date' | 'datetime', signature: string, members: Record<string, PyValue>): Callable {
+  const { call } = defineBuiltin(name, signature, (given) => {
+    const [year = 0, month = 0, day = 0, ...time] = given.map((one) => expectPyInt(one ?? 0, name));
     const date = new Date(Date.UTC(year, month - 1, day, ...time));
     if (date.getUTCFullYear() !== year || date.getUTCDate() !== day) throw valueError('the date is out of range');
-    return new Moment(name, date.getTime());
+    return new PyDateTime(name, date.getTime());
   });
   return new Callable(name, call, true, (member) => (Object.hasOwn(members, member) ? members[member] : undefined));
 }
 
-const current = define('now', 'tz?', ([zone], meter) => new Moment('datetime', now(meter), zone === UTC));
+const current = defineBuiltin('now', 'tz?', ([zone], meter) => new PyDateTime('datetime', now(meter), zone === UTC));
 const timezone = new Callable(
   'timezone',
   () => {
-    throw unsupported('a time zone other than UTC');
+    throw unsupportedConstructError('a time zone other than UTC');
   },
   true,
   (name) => (name === 'utc' ? UTC : undefined),
 );
 
-export const DATETIME: readonly [string, Value][] = [
+export const DATETIME_MODULE: readonly [string, PyValue][] = [
   [
     'datetime',
     dateType('datetime', 'year month day hour? minute? second?', { now: current, utcnow: current, today: current }),
   ],
-  ['date', dateType('date', 'year month day', { today: define('today', '', (_, meter) => dayOf(now(meter))) })],
+  ['date', dateType('date', 'year month day', { today: defineBuiltin('today', '', (_, meter) => dayOf(now(meter))) })],
   ['timedelta', timedelta],
   ['timezone', timezone],
   ['UTC', UTC],
 ];
 
-const structTime = (meter: Meter, seconds: Value = null) =>
-  new Moment('struct_time', seconds === null ? now(meter) : secondsOf(seconds) * 1000, true);
+const structTime = (meter: EvaluationMeter, seconds: PyValue = null) =>
+  new PyDateTime('struct_time', seconds === null ? now(meter) : secondsOf(seconds) * 1000, true);
 
-export const TIME: readonly [string, Value][] = [
-  ['time', define('time', '', (_, meter) => new Float(now(meter) / 1000))],
-  ['gmtime', define('gmtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
-  ['localtime', define('localtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
-  ['ctime', define('ctime', 'seconds?', ([seconds], meter) => structTime(meter, seconds).format('%c'))],
+export const TIME_MODULE: readonly [string, PyValue][] = [
+  ['time', defineBuiltin('time', '', (_, meter) => new Float(now(meter) / 1000))],
+  ['gmtime', defineBuiltin('gmtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
+  ['localtime', defineBuiltin('localtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
+  ['ctime', defineBuiltin('ctime', 'seconds?', ([seconds], meter) => structTime(meter, seconds).format('%c'))],
   [
     'strftime',
-    define('strftime', 'format t?', ([format, time], meter) =>
-      (time instanceof Moment ? time : structTime(meter)).format(textOf(format, 'the format'), meter),
+    defineBuiltin('strftime', 'format t?', ([format, time], meter) =>
+      (time instanceof PyDateTime ? time : structTime(meter)).format(expectPyString(format, 'the format'), meter),
     ),
   ],
 ];

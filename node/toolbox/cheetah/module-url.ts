@@ -1,11 +1,11 @@
 /** The URL quoting and unquoting functions of Python's `urllib.parse`. */
-import { define, textOf } from './functions.js';
-import { type Meter, type Value, WEIGHT } from './values.js';
+import { defineBuiltin, expectPyString } from './functions.js';
+import { type EvaluationMeter, MEMORY_WEIGHT, type PyValue } from './values.js';
 
 const ALWAYS_SAFE = /[\w.~-]/;
 
-function quoted(text: string, safe: string, meter: Meter): string {
-  meter.size(text.length * 3, WEIGHT.character);
+function quoted(text: string, safe: string, meter: EvaluationMeter): string {
+  meter.size(text.length * 3, MEMORY_WEIGHT.character);
   const parts: string[] = [];
   for (const byte of new TextEncoder().encode(text)) {
     const char = String.fromCharCode(byte);
@@ -23,20 +23,25 @@ function unquoted(text: string): string {
   });
 }
 
-const textAt = (given: Value | undefined, otherwise: string) =>
-  given === undefined || given === null ? otherwise : textOf(given, 'safe');
+const textAt = (given: PyValue | undefined, otherwise: string) =>
+  given === undefined || given === null ? otherwise : expectPyString(given, 'safe');
 
-export const URL_TEXT: readonly [string, Value][] = [
+export const URLLIB_PARSE_MODULE: readonly [string, PyValue][] = [
   [
     'quote',
-    define('quote', 'string safe?', ([text, safe], meter) => quoted(textOf(text, 'string'), textAt(safe, '/'), meter)),
+    defineBuiltin('quote', 'string safe?', ([text, safe], meter) =>
+      quoted(expectPyString(text, 'string'), textAt(safe, '/'), meter),
+    ),
   ],
   [
     'quote_plus',
-    define('quote_plus', 'string safe?', ([text, safe], meter) =>
-      quoted(textOf(text, 'string'), `${textAt(safe, '')} `, meter).replaceAll(' ', '+'),
+    defineBuiltin('quote_plus', 'string safe?', ([text, safe], meter) =>
+      quoted(expectPyString(text, 'string'), `${textAt(safe, '')} `, meter).replaceAll(' ', '+'),
     ),
   ],
-  ['unquote', define('unquote', 'string', ([text]) => unquoted(textOf(text, 'string')))],
-  ['unquote_plus', define('unquote_plus', 'string', ([text]) => unquoted(textOf(text, 'string').replaceAll('+', ' ')))],
+  ['unquote', defineBuiltin('unquote', 'string', ([text]) => unquoted(expectPyString(text, 'string')))],
+  [
+    'unquote_plus',
+    defineBuiltin('unquote_plus', 'string', ([text]) => unquoted(expectPyString(text, 'string').replaceAll('+', ' '))),
+  ],
 ];

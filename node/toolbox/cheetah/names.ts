@@ -4,24 +4,24 @@
  */
 
 import { BUILTINS } from './builtins.js';
-import { attributeError, PythonError, typeError, unsupported } from './errors.js';
-import { define, textOf } from './functions.js';
-import type { Frame, Machine } from './machine.js';
-import { methodOf } from './methods.js';
-import { PRELOADED } from './modules.js';
-import { InputFile, OPEN } from './open-file.js';
+import { attributeError, PythonError, typeError, unsupportedConstructError } from './errors.js';
+import { defineBuiltin, expectPyString } from './functions.js';
+import type { Frame, InterpreterState } from './machine.js';
+import { getBoundMethod } from './methods.js';
+import { IMPLICIT_IMPORTS } from './modules.js';
+import { InputFile, OPEN_BUILTIN } from './open-file.js';
 import { OPERATOR_METHODS } from './operator-methods.js';
-import { itemOf } from './subscript.js';
+import { getSubscript } from './subscript.js';
 import {
   Callable,
   Dict,
-  firstOf,
-  type Meter,
+  type EvaluationMeter,
+  firstDefined,
+  isTruthy,
   PyObject,
+  type PyValue,
   TemplateObject,
-  truth,
   typeName,
-  type Value,
 } from './values.js';
 
 class BareObject extends PyObject {
@@ -30,25 +30,25 @@ class BareObject extends PyObject {
 }
 
 /** Extra built-ins that, unlike those in `BUILTINS`, do not hide a nested tool parameter of the same name. */
-const LATE_BUILTINS: ReadonlyMap<string, Value> = new Map([
-  ['open', OPEN],
-  ['object', define('object', '', () => new BareObject(), true)],
+const LATE_BUILTINS: ReadonlyMap<string, PyValue> = new Map([
+  ['open', OPEN_BUILTIN],
+  ['object', defineBuiltin('object', '', () => new BareObject(), true)],
 ]);
 
-const NO_ARGUMENTS = { positional: [], named: new Map<string, Value>() };
+const NO_ARGUMENTS = { positional: [], named: new Map<string, PyValue>() };
 
 /** Applies Cheetah's autocalling: a function in a placeholder is called without brackets. Types are not called. */
-export function autocall(value: Value, machine: Machine): Value {
+export function autocall(value: PyValue, machine: InterpreterState): PyValue {
   if (!(value instanceof Callable) || value.isType) return value;
   machine.step();
   return value.call(NO_ARGUMENTS, machine);
 }
 
-export function searchName(frame: Frame, name: string): Value {
+export function resolvePlaceholderName(frame: Frame, name: string): PyValue {
   const { machine } = frame;
   const local = frame.locals.get(name);
   if (local !== undefined) return local;
-  const found = firstOf(searchList(machine, name), pythonGlobal(machine, name));
+  const found = firstDefined(searchList(machine, name), pythonGlobal(machine, name));
   if (found !== undefined) return found;
   // Fall back to enclosing functions and comprehensions. Galaxy applies an equivalent fix to templates that rely on
   // this.
@@ -61,31 +61,36 @@ export function searchName(frame: Frame, name: string): Value {
 }
 
 /** Looks up a name in Cheetah's search list, as `varExists` and `getVar` do. Local variables are not included. */
-function searchList(machine: Machine, name: string): Value | undefined {
-  return firstOf(
+function searchList(machine: InterpreterState, name: string): PyValue | undefined {
+  return firstDefined(
     machine.globals.get(name),
     machine.functions.get(name) ?? reflective(machine, name),
     machine.names.get(name),
   );
 }
 
-function pythonGlobal(machine: Machine, name: string): Value | undefined {
-  return firstOf(machine.modules.get(name), PRELOADED.get(name), builtin(machine, name), LATE_BUILTINS.get(name));
+function pythonGlobal(machine: InterpreterState, name: string): PyValue | undefined {
+  return firstDefined(
+    machine.modules.get(name),
+    IMPLICIT_IMPORTS.get(name),
+    builtin(machine, name),
+    LATE_BUILTINS.get(name),
+  );
 }
 
-function builtin(machine: Machine, name: string): Value | undefined {
+function builtin(machine: InterpreterState, name: string): PyValue | undefined {
   const found = BUILTINS.get(name);
   return found && (found.python === undefined || found.python === machine.python) ? found.value : undefined;
 }
 
-export function plainName(frame: Frame, name: string): Value {
+export function resolvePythonName(frame: Frame, name: string): PyValue {
   for (let outer: Frame | undefined = frame; outer; outer = outer.parent) {
     const value = outer.locals.get(name);
     if (value !== undefined) return value;
   }
   const { machine } = frame;
   const given = machine.bareNames ? machine.names.get(name) : undefined;
-  const found = firstOf(given, pythonGlobal(machine, name));
+  const found = firstDefined(given, pythonGlobal(machine, name));
   if (found !== undefined) return found;
   if (name === 'self') return selfOf(machine);
   if (name === 'write' && !machine.bareNames) return writer(frame);
@@ -93,20 +98,20 @@ export function plainName(frame: Frame, name: string): Value {
 }
 
 /** Cheetah's `write`, by which a Python block adds to the template's text. */
-function writer({ out }: Frame): Value {
-  return define('write', 'text', ([text]) => {
-    out.write(textOf(text, 'write() argument'));
+function writer({ out }: Frame): PyValue {
+  return defineBuiltin('write', 'text', ([text]) => {
+    out.write(expectPyString(text, 'write() argument'));
     return null;
   });
 }
 
 /** Returns Cheetah's `varExists`, `hasVar` or `getVar` function, or undefined for any other name. */
-function reflective(machine: Machine, name: string): Value | undefined {
+function reflective(machine: InterpreterState, name: string): PyValue | undefined {
   if (name !== 'varExists' && name !== 'hasVar' && name !== 'getVar') return undefined;
   return new Callable(name, ({ positional, named }) => {
-    const path = firstOf(positional[0], named.get('varName'));
-    const otherwise = firstOf(positional[1], named.get('default'));
-    const auto = truth(positional[name === 'getVar' ? 2 : 1] ?? named.get('autoCall') ?? true);
+    const path = firstDefined(positional[0], named.get('varName'));
+    const otherwise = firstDefined(positional[1], named.get('default'));
+    const auto = isTruthy(positional[name === 'getVar' ? 2 : 1] ?? named.get('autoCall') ?? true);
     if (typeof path !== 'string') throw typeError(`${name}() needs the name of a variable as a string`);
     try {
       const found = byPath(machine, path.replaceAll('$', ''), auto);
@@ -120,13 +125,13 @@ function reflective(machine: Machine, name: string): Value | undefined {
   });
 }
 
-function byPath(machine: Machine, path: string, auto: boolean): Value {
+function byPath(machine: InterpreterState, path: string, auto: boolean): PyValue {
   const [first = '', ...rest] = path.split('.');
   const found = searchList(machine, first);
   if (found === undefined) throw new PythonError('NotFound', `cannot find '${first}'`);
   let value = auto ? autocall(found, machine) : found;
   for (const part of rest) {
-    const next = mappedAttribute(value, part, machine);
+    const next = getKeyOrAttribute(value, part, machine);
     value = auto ? autocall(next, machine) : next;
   }
   return value;
@@ -134,23 +139,23 @@ function byPath(machine: Machine, path: string, auto: boolean): Value {
 
 class Self extends PyObject {
   readonly typeName = 'Template';
-  constructor(private readonly machine: Machine) {
+  constructor(private readonly machine: InterpreterState) {
     super();
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     return this.machine.functions.get(name) ?? reflective(this.machine, name);
   }
 }
 
-function selfOf(machine: Machine): Value {
+function selfOf(machine: InterpreterState): PyValue {
   return new Self(machine);
 }
 
 /** Looks up an attribute in a `$` placeholder, where dictionary keys take precedence over attributes. */
-export function mappedAttribute(object: Value, name: string, machine: Machine): Value {
+export function getKeyOrAttribute(object: PyValue, name: string, machine: InterpreterState): PyValue {
   if (object instanceof Dict) {
     // Cheetah uses item access here, so a Counter or defaultdict has every key.
-    const value = object.missing ? itemOf(object, name, machine) : object.get(name);
+    const value = object.missing ? getSubscript(object, name, machine) : object.get(name);
     if (value !== undefined) return value;
   }
   const found = findAttribute(object, name, machine);
@@ -158,7 +163,7 @@ export function mappedAttribute(object: Value, name: string, machine: Machine): 
   return found;
 }
 
-export function pythonAttribute(object: Value, name: string, machine: Machine): Value {
+export function getPythonAttribute(object: PyValue, name: string, machine: InterpreterState): PyValue {
   const found = findAttribute(object, name, machine);
   if (found !== undefined) return found;
   const what =
@@ -167,7 +172,7 @@ export function pythonAttribute(object: Value, name: string, machine: Machine): 
 }
 
 /** Looks up a Python attribute, or returns undefined. Template-supplied names never index JavaScript objects. */
-export function findAttribute(object: Value, name: string, machine: Meter): Value | undefined {
+export function findAttribute(object: PyValue, name: string, machine: EvaluationMeter): PyValue | undefined {
   if (object instanceof TemplateObject) {
     const found = object.attribute(name);
     if (found !== undefined) return found;
@@ -178,7 +183,7 @@ export function findAttribute(object: Value, name: string, machine: Meter): Valu
   }
   const operator = OPERATOR_METHODS.get(name);
   if (operator) return operator(object);
-  if (/^__.*__$/.test(name) && name !== '__name__') throw unsupported(`the attribute '${name}'`);
+  if (/^__.*__$/.test(name) && name !== '__name__') throw unsupportedConstructError(`the attribute '${name}'`);
   if (object instanceof InputFile) return object.attribute(name);
   if (object instanceof Callable) {
     if (name === '__name__') return object.name;
@@ -186,5 +191,5 @@ export function findAttribute(object: Value, name: string, machine: Meter): Valu
   }
   // A plain string was not changed by sanitising, so it is its own `unsanitized` value.
   if (typeof object === 'string' && name === 'unsanitized') return object;
-  return methodOf(object, name, machine);
+  return getBoundMethod(object, name, machine);
 }

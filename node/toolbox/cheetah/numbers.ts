@@ -1,18 +1,18 @@
 /** Python's arithmetic: arbitrary-precision integers (up to a digit limit), floats, and flooring `//` and `%`. */
-import { limitFault, PythonError, typeError, unsupported, valueError } from './errors.js';
+import { interpreterLimitError, PythonError, typeError, unsupportedConstructError, valueError } from './errors.js';
 import { pow } from './rounded-math.js';
 import type { BinaryOperator } from './syntax.js';
-import { Float, numeric, type Value } from './values.js';
+import { Float, type PyValue, toJsNumber } from './values.js';
 
 const DIGITS_MAX = 4300;
 const BITS_MAX = Math.floor(DIGITS_MAX * Math.log2(10));
 
 /** Normalises an integer: a `number` if it is a safe integer, otherwise a `bigint`. */
-export function integer(value: number | bigint): number | bigint {
+export function normalizePyInt(value: number | bigint): number | bigint {
   if (typeof value === 'number') {
     if (Number.isSafeInteger(value)) return value === 0 ? 0 : value;
     if (!Number.isFinite(value)) throw valueError('cannot convert float NaN or infinity to integer');
-    return integer(BigInt(value));
+    return normalizePyInt(BigInt(value));
   }
   if (value >= -9007199254740991n && value <= 9007199254740991n) return Number(value);
   checkIntegerSize(bitsOf(value));
@@ -24,15 +24,20 @@ function bitsOf(value: bigint): number {
 }
 
 function checkIntegerSize(bits: number): void {
-  if (bits > BITS_MAX + 8) throw limitFault(`an integer of more than ${DIGITS_MAX} digits`);
+  if (bits > BITS_MAX + 8) throw interpreterLimitError(`an integer of more than ${DIGITS_MAX} digits`);
 }
 
 const zeroDivision = (reason: string) => new PythonError('ZeroDivisionError', reason);
 
 /** Applies a binary operator to two numbers. Undefined if either operand is not numeric. */
-export function calculate(operator: BinaryOperator, left: Value, right: Value, python: 2 | 3): Value | undefined {
-  const a = numeric(left);
-  const b = numeric(right);
+export function applyNumericOperator(
+  operator: BinaryOperator,
+  left: PyValue,
+  right: PyValue,
+  python: 2 | 3,
+): PyValue | undefined {
+  const a = toJsNumber(left);
+  const b = toJsNumber(right);
   if (a === undefined || b === undefined) return undefined;
   if (left instanceof Float || right instanceof Float) {
     return ofFloats(operator, Number(a), Number(b));
@@ -50,7 +55,7 @@ function ofIntegers(
   a: number | bigint,
   b: number | bigint,
   python: 2 | 3,
-): Value | undefined {
+): PyValue | undefined {
   if (operator === '/' && python === 3) {
     if (Number(b) === 0) throw zeroDivision('division by zero');
     if (typeof a === 'number' && typeof b === 'number') return new Float(a / b);
@@ -96,45 +101,45 @@ function modulo(a: number, b: number): number {
   return rest !== 0 && rest < 0 !== b < 0 ? rest + b : rest;
 }
 
-function large(operator: BinaryOperator, a: bigint, b: bigint): Value | undefined {
+function large(operator: BinaryOperator, a: bigint, b: bigint): PyValue | undefined {
   switch (operator) {
     case '+':
-      return integer(a + b);
+      return normalizePyInt(a + b);
     case '-':
-      return integer(a - b);
+      return normalizePyInt(a - b);
     case '*':
-      return integer(a * b);
+      return normalizePyInt(a * b);
     case '/':
     case '//':
     case '%': {
       if (b === 0n) throw zeroDivision('integer division or modulo by zero');
       const rest = a % b;
       const floored = rest !== 0n && rest < 0n !== b < 0n ? rest + b : rest;
-      return integer(operator === '%' ? floored : (a - floored) / b);
+      return normalizePyInt(operator === '%' ? floored : (a - floored) / b);
     }
     case '**':
       if (b < 0n) return ofFloats('**', Number(a), Number(b));
       if (a * a > 1n) checkIntegerSize(((a < 0n ? -a : a).toString(2).length - 1) * Number(b));
-      return integer(a ** b);
+      return normalizePyInt(a ** b);
     case '<<':
       if (b < 0n) throw valueError('negative shift count');
       if (a !== 0n) checkIntegerSize(Number(b));
-      return integer(a === 0n ? 0n : a << b);
+      return normalizePyInt(a === 0n ? 0n : a << b);
     case '>>':
       if (b < 0n) throw valueError('negative shift count');
-      return integer(b > BigInt(BITS_MAX * 2) ? (a < 0n ? -1n : 0n) : a >> b);
+      return normalizePyInt(b > BigInt(BITS_MAX * 2) ? (a < 0n ? -1n : 0n) : a >> b);
     case '&':
-      return integer(a & b);
+      return normalizePyInt(a & b);
     case '|':
-      return integer(a | b);
+      return normalizePyInt(a | b);
     case '^':
-      return integer(a ^ b);
+      return normalizePyInt(a ^ b);
     default:
       return undefined;
   }
 }
 
-function ofFloats(operator: BinaryOperator, a: number, b: number): Value | undefined {
+function ofFloats(operator: BinaryOperator, a: number, b: number): PyValue | undefined {
   switch (operator) {
     case '+':
       return new Float(a + b);
@@ -169,7 +174,8 @@ function floatModulo(a: number, b: number): number {
 function floatPower(a: number, b: number): number {
   if (a === 0 && b < 0) throw zeroDivision('0.0 cannot be raised to a negative power');
   if (a === 1) return 1;
-  if (a < 0 && Number.isFinite(a) && Number.isFinite(b) && !Number.isInteger(b)) throw unsupported('complex numbers');
+  if (a < 0 && Number.isFinite(a) && Number.isFinite(b) && !Number.isInteger(b))
+    throw unsupportedConstructError('complex numbers');
   const power = pow(a, b);
   if (!Number.isFinite(power) && Number.isFinite(a) && Number.isFinite(b)) {
     throw new PythonError('OverflowError', "(34, 'Numerical result out of range')");
@@ -178,21 +184,21 @@ function floatPower(a: number, b: number): number {
 }
 
 /** Applies unary `-`, `+` or `~`. Undefined if the value is not numeric. */
-export function signed(operator: '-' | '+' | '~', value: Value): Value | undefined {
-  const number = numeric(value);
+export function applyNumericUnary(operator: '-' | '+' | '~', value: PyValue): PyValue | undefined {
+  const number = toJsNumber(value);
   if (number === undefined) return undefined;
   if (value instanceof Float) {
     if (operator === '~') throw typeError("bad operand type for unary ~: 'float'");
     return operator === '-' ? new Float(-value.value) : value;
   }
   if (operator === '+') return number;
-  if (operator === '-') return integer(-number);
-  return integer(-BigInt(number) - 1n);
+  if (operator === '-') return normalizePyInt(-number);
+  return normalizePyInt(-BigInt(number) - 1n);
 }
 
 /** Parses text like Python's `int()`. With `base` 0, the prefix determines the base. */
 export function parseInteger(text: string, base: number): number | bigint | undefined {
-  if (text.length > DIGITS_MAX + 20) throw limitFault(`an integer of more than ${DIGITS_MAX} digits`);
+  if (text.length > DIGITS_MAX + 20) throw interpreterLimitError(`an integer of more than ${DIGITS_MAX} digits`);
   const found = /^\s*([+-]?)(0[xX]|0[oO]|0[bB])?(_?[0-9A-Za-z](?:_?[0-9A-Za-z])*)\s*$/.exec(text);
   if (!found) return undefined;
   const [, sign = '', prefix = '', body = ''] = found;
@@ -211,7 +217,7 @@ export function parseInteger(text: string, base: number): number | bigint | unde
     if (!(digit < radix)) return undefined;
     value = value * BigInt(radix) + BigInt(digit);
   }
-  return integer(sign === '-' ? -value : value);
+  return normalizePyInt(sign === '-' ? -value : value);
 }
 
 /** Parses text like Python's `float()`. Undefined if it is invalid. */

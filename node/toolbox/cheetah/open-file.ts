@@ -1,26 +1,26 @@
 /** `open()` for templates: it reads the job's own files as text, a piece at a time, and writes only temporary and configuration files. */
 
-import { PythonError, unsupported } from './errors.js';
-import { define, textOf, wholeOf } from './functions.js';
-import { opened } from './module-system.js';
-import { type Meter, PyIterator, type Value, WEIGHT } from './values.js';
+import { PythonError, unsupportedConstructError } from './errors.js';
+import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
+import { openScratchFile } from './module-system.js';
+import { type EvaluationMeter, MEMORY_WEIGHT, PyIterator, type PyValue } from './values.js';
 
 const CHUNK_BYTES = 16 * 1024;
 
-export const OPEN = define(
+export const OPEN_BUILTIN = defineBuiltin(
   'open',
   'file mode? buffering? encoding? errors?',
   ([file, mode = 'r', , encoding], meter) => {
-    const path = textOf(file, 'the path');
+    const path = expectPyString(file, 'the path');
     if (meter.scratch.files.has(path) && (mode === 'w' || mode === 'a')) {
       if (mode === 'w') meter.scratch.files.set(path, '');
-      return opened(path, meter);
+      return openScratchFile(path, meter);
     }
-    if (!/^[rtU]+b?$/.test(textOf(mode, 'the mode'))) throw unsupported('open() for writing');
+    if (!/^[rtU]+b?$/.test(expectPyString(mode, 'the mode'))) throw unsupportedConstructError('open() for writing');
     if (meter.files.read?.(path, 0, 0) === undefined)
-      throw unsupported("open() of a file that is not one of the job's inputs");
-    const charset = textOf(encoding ?? 'utf-8', 'the encoding');
-    if (!/^(?:utf[-_]?8(?:-sig)?|ascii)$/i.test(charset)) throw unsupported(`the encoding ${charset}`);
+      throw unsupportedConstructError("open() of a file that is not one of the job's inputs");
+    const charset = expectPyString(encoding ?? 'utf-8', 'the encoding');
+    if (!/^(?:utf[-_]?8(?:-sig)?|ascii)$/i.test(charset)) throw unsupportedConstructError(`the encoding ${charset}`);
     return new InputFile(path, meter, !/sig$/i.test(charset));
   },
 );
@@ -33,25 +33,25 @@ export class InputFile extends PyIterator {
 
   constructor(
     private readonly path: string,
-    private readonly meter: Meter,
+    private readonly meter: EvaluationMeter,
     ignoreBOM: boolean,
   ) {
     super('TextIOWrapper', () => this.line() || undefined);
     this.decoder = new TextDecoder('utf-8', { ignoreBOM });
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     switch (name) {
       case 'name':
         return this.path;
       case 'read':
-        return define(name, 'size?', ([size]) => this.read(wholeOf(size ?? -1, 'size')));
+        return defineBuiltin(name, 'size?', ([size]) => this.read(expectPyInt(size ?? -1, 'size')));
       case 'readline':
-        return define(name, '', () => this.line());
+        return defineBuiltin(name, '', () => this.line());
       case 'readlines':
-        return define(name, '', () => this.lines());
+        return defineBuiltin(name, '', () => this.lines());
       case 'close':
-        return define(name, '', () => null);
+        return defineBuiltin(name, '', () => null);
       default:
         return undefined;
     }
@@ -60,7 +60,7 @@ export class InputFile extends PyIterator {
   private lines(): string[] {
     const lines: string[] = [];
     for (let line = this.line(); line !== ''; line = this.line()) {
-      this.meter.size(1, WEIGHT.text);
+      this.meter.size(1, MEMORY_WEIGHT.text);
       lines.push(line);
     }
     return lines;
@@ -83,7 +83,7 @@ export class InputFile extends PyIterator {
   private fill(): boolean {
     const bytes = this.meter.files.read?.(this.path, this.position, CHUNK_BYTES);
     if (bytes === undefined) throw new PythonError('OSError', 'the file can no longer be read');
-    this.meter.size(bytes.length, WEIGHT.character);
+    this.meter.size(bytes.length, MEMORY_WEIGHT.character);
     this.meter.fits(this.buffered.length + bytes.length);
     this.position += bytes.length;
     const text = this.decoder.decode(bytes, { stream: bytes.length > 0 });

@@ -1,32 +1,37 @@
 /** Python's binary and unary operators on numbers, strings, lists, sets and dictionaries. */
 import { asSet } from './compare.js';
 import { typeError } from './errors.js';
-import { calculate, signed } from './numbers.js';
-import { formatPercent } from './percent.js';
+import { applyNumericOperator, applyNumericUnary } from './numbers.js';
+import { applyPercentFormat } from './percent.js';
 import type { BinaryOperator } from './syntax.js';
 import {
   Dict,
+  type EvaluationMeter,
   isSequence,
-  itemsOf,
-  type Meter,
+  MEMORY_WEIGHT,
   PyObject,
   PySet,
-  plain,
+  type PyValue,
+  sequenceItems,
   Tuple,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
-export function arithmetic(operator: BinaryOperator, givenLeft: Value, givenRight: Value, meter: Meter): Value {
+export function applyBinaryOperator(
+  operator: BinaryOperator,
+  givenLeft: PyValue,
+  givenRight: PyValue,
+  meter: EvaluationMeter,
+): PyValue {
   if (typeof givenLeft === 'number' && typeof givenRight === 'number') {
-    const result = calculate(operator, givenLeft, givenRight, meter.python);
+    const result = applyNumericOperator(operator, givenLeft, givenRight, meter.python);
     if (result !== undefined) return result;
   }
-  const left = plain(givenLeft, givenRight);
-  if (operator === '%' && typeof left === 'string') return formatPercent(left, givenRight, meter);
-  const right = plain(givenRight, givenLeft);
-  const number = calculate(operator, left, right, meter.python);
+  const left = toPlainValue(givenLeft, givenRight);
+  if (operator === '%' && typeof left === 'string') return applyPercentFormat(left, givenRight, meter);
+  const right = toPlainValue(givenRight, givenLeft);
+  const number = applyNumericOperator(operator, left, right, meter.python);
   if (number !== undefined) return number;
   const own = left instanceof PyObject ? left.operate?.(operator, right) : undefined;
   if (own !== undefined) return own;
@@ -45,42 +50,42 @@ export function arithmetic(operator: BinaryOperator, givenLeft: Value, givenRigh
   );
 }
 
-function joined(left: Value, right: Value, meter: Meter): Value | undefined {
+function joined(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
   if (typeof left === 'string' && typeof right === 'string') {
-    meter.size(left.length + right.length, WEIGHT.character);
+    meter.size(left.length + right.length, MEMORY_WEIGHT.character);
     return left + right;
   }
   if (!isSequence(left) || !isSequence(right) || Array.isArray(left) !== Array.isArray(right)) return undefined;
-  const [x, y] = [itemsOf(left), itemsOf(right)];
+  const [x, y] = [sequenceItems(left), sequenceItems(right)];
   meter.size(x.length + y.length);
   return Array.isArray(left) ? [...x, ...y] : new Tuple([...x, ...y]);
 }
 
-function repeated(left: Value, right: Value, meter: Meter): Value | undefined {
+function repeated(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
   const isCount = typeof right === 'number' || typeof right === 'bigint' || typeof right === 'boolean';
   const [unit, given] = isCount ? [left, right] : [right, left];
   if (typeof given !== 'number' && typeof given !== 'bigint' && typeof given !== 'boolean') return undefined;
   const times = Math.max(0, Number(given));
   if (typeof unit === 'string') {
-    meter.size(unit.length * times, WEIGHT.character);
+    meter.size(unit.length * times, MEMORY_WEIGHT.character);
     return unit.repeat(times);
   }
   if (!isSequence(unit)) return undefined;
-  const items = itemsOf(unit);
+  const items = sequenceItems(unit);
   meter.size(items.length * times);
-  const out: Value[] = [];
+  const out: PyValue[] = [];
   for (let i = 0; i < times; i++) for (const item of items) out.push(item);
   return Array.isArray(unit) ? out : new Tuple(out);
 }
 
-function ofSets(operator: BinaryOperator, left: Value, right: Value, meter: Meter): Value | undefined {
+function ofSets(operator: BinaryOperator, left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
   if (operator === '|' && left instanceof Dict && right instanceof Dict) {
-    meter.size(left.size + right.size, WEIGHT.entry);
+    meter.size(left.size + right.size, MEMORY_WEIGHT.entry);
     return new Dict([...left.entries.values(), ...right.entries.values()]);
   }
   const [x, y] = [asSet(left, meter), asSet(right, meter)];
   if (!x || !y) return undefined;
-  meter.size(x.items.size + y.items.size, WEIGHT.entry);
+  meter.size(x.items.size + y.items.size, MEMORY_WEIGHT.entry);
   switch (operator) {
     case '|':
       return new PySet([...x.items.values(), ...y.items.values()], x.frozen);
@@ -107,21 +112,21 @@ function ofSets(operator: BinaryOperator, left: Value, right: Value, meter: Mete
   }
 }
 
-export function unary(operator: '-' | '+' | '~', given: Value): Value {
-  const value = plain(given);
-  const result = signed(operator, value);
+export function applyUnaryOperator(operator: '-' | '+' | '~', given: PyValue): PyValue {
+  const value = toPlainValue(given);
+  const result = applyNumericUnary(operator, value);
   if (result === undefined) throw typeError(`bad operand type for unary ${operator}: '${typeName(value)}'`);
   return result;
 }
 
 /** Applies an augmented assignment. `+=` on a list and `|=` on a dictionary mutate it in place. */
-export function augmented(
+export function applyAugmentedAssignment(
   operator: BinaryOperator,
-  before: Value,
-  value: Value,
-  meter: Meter,
-  all: () => readonly Value[],
-): Value {
+  before: PyValue,
+  value: PyValue,
+  meter: EvaluationMeter,
+  all: () => readonly PyValue[],
+): PyValue {
   if (operator === '+' && Array.isArray(before)) {
     const more = [...all()];
     meter.size(before.length + more.length);
@@ -129,9 +134,9 @@ export function augmented(
     return before;
   }
   if (operator === '|' && before instanceof Dict && value instanceof Dict) {
-    meter.size(before.size + value.size, WEIGHT.entry);
+    meter.size(before.size + value.size, MEMORY_WEIGHT.entry);
     for (const [key, held] of value.entries.values()) before.set(key, held);
     return before;
   }
-  return arithmetic(operator, before, value, meter);
+  return applyBinaryOperator(operator, before, value, meter);
 }

@@ -3,14 +3,14 @@
  * directive alone on its line consumes the indentation and the newline; `#` ends a directive early; a one-line `#if
  * test: text` needs no `#end`. An unknown `#word`, or a `$` that starts no name, is literal text.
  */
-import { Blocks } from './blocks.js';
+import { TemplateTreeBuilder } from './blocks.js';
 import type { ParseContext } from './context.js';
-import { DIRECTIVES, Directives } from './directives.js';
-import { limitFault, syntaxFault, unsupported } from './errors.js';
+import { DIRECTIVES, DirectiveParser } from './directives.js';
+import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { Lexer } from './lexer.js';
-import { readPython } from './statement.js';
-import type { Program } from './syntax.js';
+import { parsePythonBlock } from './statement.js';
+import type { ParsedTemplate } from './syntax.js';
 
 const NESTED_LINES_MAX = 50;
 const SPECIAL = /[\\$#<]/g;
@@ -29,8 +29,8 @@ export class TemplateParser {
   position = 0;
   /** Offset at which parsing stops: the end of the source, or of a one-line directive. */
   limit: number;
-  readonly blocks = new Blocks();
-  private readonly directives: Directives;
+  readonly blocks = new TemplateTreeBuilder();
+  private readonly directives: DirectiveParser;
   private nestedLines = 0;
 
   constructor(
@@ -38,12 +38,12 @@ export class TemplateParser {
     readonly context: ParseContext,
   ) {
     this.limit = source.length;
-    this.directives = new Directives(this);
+    this.directives = new DirectiveParser(this);
   }
 
-  parse(): Program {
+  parse(): ParsedTemplate {
     const indent = this.source.indexOf('#indent');
-    if (indent >= 0) throw unsupported('the directive #indent', indent);
+    if (indent >= 0) throw unsupportedConstructError('the directive #indent', indent);
     this.run();
     const body = this.blocks.finish();
     this.context.finish((at) => !OPENS_FIXED_PATH.test(this.source.slice(at)));
@@ -57,7 +57,7 @@ export class TemplateParser {
   /** Parses up to `end` as the body of a one-line directive. */
   runLine(end: number, at: number): void {
     if (++this.nestedLines > NESTED_LINES_MAX) {
-      const fault = limitFault(`more than ${NESTED_LINES_MAX} nested directives on one line`);
+      const fault = interpreterLimitError(`more than ${NESTED_LINES_MAX} nested directives on one line`);
       fault.offset = at;
       throw fault;
     }
@@ -101,7 +101,7 @@ export class TemplateParser {
     const { source, position } = this;
     const found = source.indexOf('%>', position + 2);
     const end = found < 0 || found > this.limit ? this.limit : found;
-    const { imports, nodes } = readPython(source, { from: position + 2, to: end }, this.context);
+    const { imports, nodes } = parsePythonBlock(source, { from: position + 2, to: end }, this.context);
     this.blocks.commit();
     this.directives.bring(imports);
     for (const node of nodes) this.blocks.push(node);
@@ -149,8 +149,9 @@ export class TemplateParser {
     const marked = MARKED.exec(source);
     const found = marked ?? BRACKETED.exec(source);
     if (!found) return false;
-    if (marked?.[1] === '!') throw unsupported('a silent placeholder ($!name)', position);
-    if ((marked ? marked[2] : found[1]) !== '') throw unsupported('a cached placeholder ($*name)', position);
+    if (marked?.[1] === '!') throw unsupportedConstructError('a silent placeholder ($!name)', position);
+    if ((marked ? marked[2] : found[1]) !== '')
+      throw unsupportedConstructError('a cached placeholder ($*name)', position);
     const lexer = new Lexer(source, position, this.limit, this.context.python);
     const parser = new ExpressionParser(lexer, this.context);
     const open = source[position + 1] ?? '';
@@ -249,7 +250,7 @@ export class TemplateParser {
     else if (clear && (char === '\n' || char === '\r')) {
       this.position = Math.min(this.nextLine(this.position), this.limit);
     } else if (!commented && char !== undefined && char !== '\n' && char !== '\r') {
-      throw syntaxFault(
+      throw templateSyntaxError(
         `unexpected '${source.slice(this.position, this.position + 20).split(/[\r\n]/)[0]}'`,
         this.position,
       );

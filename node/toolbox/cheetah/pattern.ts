@@ -3,29 +3,29 @@
  * on the interpreter's step-limited engine, because a malicious pattern could block JavaScript's engine indefinitely.
  */
 
-import { Fault } from './errors.js';
-import { replacementParts } from './module-re.js';
-import { Input, runRegex } from './regex-machine.js';
-import { type Program, programOf } from './regex-program.js';
-import { FLAGS } from './regex-syntax.js';
+import { InterpreterError } from './errors.js';
+import { parseRegexReplacement } from './module-re.js';
+import { RegexInput, runRegex } from './regex-machine.js';
+import { compileRegexCached, type RegexProgram } from './regex-program.js';
+import { REGEX_FLAGS } from './regex-syntax.js';
 
 /** Number of input characters that cost one step to prepare for matching. */
 const CHARS_PER_STEP = 256;
 
 /** Thrown when compiling a regular expression that is invalid or unsupported. */
-export class PatternRefused extends Error {}
+export class InvalidPatternError extends Error {}
 
 /** Thrown when matching exceeds the step budget. */
-export class PatternExhausted extends Error {}
+export class PatternStepLimitError extends Error {}
 
 /** A budget of interpreter steps, shared by the evaluations of one request or job. */
-export class Effort {
+export class StepBudget {
   private spent = 0;
 
   /** Steps are also charged to the `parent` budget, if there is one. */
   constructor(
     readonly stepsMax: number,
-    private readonly parent?: Effort,
+    private readonly parent?: StepBudget,
   ) {}
 
   /** Number of steps remaining, also limited by the parent budget. */
@@ -37,7 +37,7 @@ export class Effort {
     this.spent += count;
     this.parent?.step(count);
     if (this.spent > this.stepsMax)
-      throw new PatternExhausted(`a regular expression takes too many steps (the limit is ${this.stepsMax})`);
+      throw new PatternStepLimitError(`a regular expression takes too many steps (the limit is ${this.stepsMax})`);
   }
 
   /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
@@ -51,26 +51,26 @@ export class Effort {
 }
 
 /** A regex match. `group` takes a name or number, and returns '' for a group that did not match. */
-export interface Found {
+export interface RegexMatch {
   text: string;
   group(name: string): string;
 }
 
-export class BoundedPattern {
-  private readonly program: Program;
+export class StepLimitedRegex {
+  private readonly program: RegexProgram;
 
   /**
    * Compiles a pattern. `ignoreCase` adds `re.IGNORECASE` to its inline flags.
-   * @throws `PatternRefused`
+   * @throws `InvalidPatternError`
    */
   constructor(
     readonly source: string,
     { ignoreCase = false }: { ignoreCase?: boolean } = {},
   ) {
     try {
-      this.program = programOf(source, ignoreCase ? FLAGS.I : 0);
+      this.program = compileRegexCached(source, ignoreCase ? REGEX_FLAGS.I : 0);
     } catch (error) {
-      if (error instanceof Fault) throw new PatternRefused(error.reason);
+      if (error instanceof InterpreterError) throw new InvalidPatternError(error.reason);
       throw error;
     }
   }
@@ -81,23 +81,23 @@ export class BoundedPattern {
 
   /**
    * Parses a `Match.expand` template into literal strings and group numbers.
-   * @throws `PatternRefused`
+   * @throws `InvalidPatternError`
    */
   replacement(template: string): (string | number)[] {
     try {
-      return replacementParts(template, this.program);
+      return parseRegexReplacement(template, this.program);
     } catch (error) {
-      if (error instanceof Fault) throw new PatternRefused(error.reason);
+      if (error instanceof InterpreterError) throw new InvalidPatternError(error.reason);
       throw error;
     }
   }
 
   /**
    * Matches at the start of the text like `re.match`, and returns the named groups or undefined.
-   * @throws `PatternExhausted`
+   * @throws `PatternStepLimitError`
    */
-  match(text: string, effort: Effort): Record<string, string | undefined> | undefined {
-    const input = new Input(text);
+  match(text: string, effort: StepBudget): Record<string, string | undefined> | undefined {
+    const input = new RegexInput(text);
     const slots = this.run(input, false, effort);
     if (slots === undefined) return undefined;
     const groups: Record<string, string | undefined> = Object.create(null) as Record<string, string | undefined>;
@@ -110,17 +110,17 @@ export class BoundedPattern {
 
   /**
    * Whether the pattern matches anywhere in the input.
-   * @throws `PatternExhausted`
+   * @throws `PatternStepLimitError`
    */
-  isIn(input: Input, effort: Effort): boolean {
+  isIn(input: RegexInput, effort: StepBudget): boolean {
     return this.run(input, true, effort) !== undefined;
   }
 
   /**
    * Returns the first match in the input, like `re.search`.
-   * @throws `PatternExhausted`
+   * @throws `PatternStepLimitError`
    */
-  search(input: Input, effort: Effort): Found | undefined {
+  search(input: RegexInput, effort: StepBudget): RegexMatch | undefined {
     const slots = this.run(input, true, effort);
     if (slots === undefined) return undefined;
     const group = (index: number) => {
@@ -130,13 +130,13 @@ export class BoundedPattern {
     return { text: group(0), group: (name) => group(this.program.names.get(name) ?? Number(name)) };
   }
 
-  private run(input: Input, search: boolean, effort: Effort): number[] | undefined {
+  private run(input: RegexInput, search: boolean, effort: StepBudget): number[] | undefined {
     // Charge at least one step per call, or matching many short strings would be free.
     effort.step(1 + Math.floor(input.text.length / CHARS_PER_STEP));
     try {
       return runRegex(this.program, input, 0, search, {}, effort);
     } catch (error) {
-      if (error instanceof Fault) throw new PatternExhausted(error.reason);
+      if (error instanceof InterpreterError) throw new PatternStepLimitError(error.reason);
       throw error;
     }
   }

@@ -1,21 +1,21 @@
 /** Python's printf-style string formatting: `"%s" % x`. */
 
-import { exponentialText, fixedText, generalText } from './decimal.js';
-import { limitFault, typeError, valueError } from './errors.js';
+import { formatFloatExponential, formatFloatFixed, formatFloatGeneral } from './decimal.js';
+import { interpreterLimitError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { repr, str } from './text.js';
 import {
   Dict,
+  type EvaluationMeter,
   Float,
-  firstOf,
-  type Meter,
-  numeric,
-  plain,
+  firstDefined,
+  MEMORY_WEIGHT,
+  type PyValue,
   TemplateObject,
   Tuple,
+  toJsNumber,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
 const WIDTH_MAX = 10_000;
@@ -28,18 +28,18 @@ interface Spec {
   type: string;
 }
 
-export function formatPercent(template: string, given: Value, meter: Meter): string {
+export function applyPercentFormat(template: string, given: PyValue, meter: EvaluationMeter): string {
   const args = given instanceof Tuple ? given.items : [given];
   let used = 0;
   let byName = false;
-  const next = (): Value => {
+  const next = (): PyValue => {
     const value = args[used++];
     if (value === undefined) throw typeError('not enough arguments for format string');
     return value;
   };
   const count = (text: string | undefined): number | undefined => {
     if (text === undefined) return undefined;
-    const number = text === '*' ? plain(next()) : Number(text);
+    const number = text === '*' ? toPlainValue(next()) : Number(text);
     if (typeof number !== 'number') throw typeError('* wants int');
     return number;
   };
@@ -52,41 +52,41 @@ export function formatPercent(template: string, given: Value, meter: Meter): str
       spec.flags += '-';
       wide = -wide;
     }
-    spec.width = bounded(wide);
+    spec.width = checkFormatWidth(wide);
     if (type === '%') return '%';
-    let value: Value;
+    let value: PyValue;
     if (key === undefined) value = next();
     else {
       byName = true;
-      const mapping = plain(given);
+      const mapping = toPlainValue(given);
       if (!(mapping instanceof Dict)) throw typeError('format requires a mapping');
-      const found = firstOf(mapping.get(key), mapping.missing?.(meter));
+      const found = firstDefined(mapping.get(key), mapping.missing?.(meter));
       if (found === undefined) throw keyError(key);
       value = found;
     }
     const text = convert(value, spec, meter, at);
     length += text.length;
-    meter.size(length, WEIGHT.character);
+    meter.size(length, MEMORY_WEIGHT.character);
     return text;
   });
   const spare = given instanceof Tuple || !(isMapping(given) || byName);
   if (spare && !byName && used < args.length) {
     throw typeError('not all arguments converted during string formatting');
   }
-  meter.size(out.length, WEIGHT.character);
+  meter.size(out.length, MEMORY_WEIGHT.character);
   return out;
 }
 
-function isMapping(value: Value): boolean {
+function isMapping(value: PyValue): boolean {
   return value instanceof Dict || Array.isArray(value) || value instanceof TemplateObject;
 }
 
-export function bounded(width: number): number {
-  if (width > WIDTH_MAX) throw limitFault(`a format width of more than ${WIDTH_MAX}`);
+export function checkFormatWidth(width: number): number {
+  if (width > WIDTH_MAX) throw interpreterLimitError(`a format width of more than ${WIDTH_MAX}`);
   return width;
 }
 
-function convert(value: Value, spec: Spec, meter: Meter, at: number): string {
+function convert(value: PyValue, spec: Spec, meter: EvaluationMeter, at: number): string {
   const { flags, width, precision, type } = spec;
   if (type === 's' || type === 'r' || type === 'a') {
     const full = type === 's' ? str(value, meter.python) : repr(value);
@@ -113,16 +113,16 @@ function convert(value: Value, spec: Spec, meter: Meter, at: number): string {
   return sign + prefix + digits.slice(prefix.length).padStart(width - sign.length - prefix.length, '0');
 }
 
-function character(given: Value): string {
-  const value = plain(given, 0);
+function character(given: PyValue): string {
+  const value = toPlainValue(given, 0);
   if (typeof value === 'number' && value >= 0 && value <= 0x10ffff) return String.fromCodePoint(value);
   if (typeof value === 'string' && Array.from(value).length === 1) return value;
   throw typeError('%c requires int or char');
 }
 
-function whole(given: Value, type: string, kind: string): bigint {
-  const value = plain(given, 0);
-  const number = numeric(value);
+function whole(given: PyValue, type: string, kind: string): bigint {
+  const value = toPlainValue(given, 0);
+  const number = toJsNumber(value);
   if (number === undefined) throw typeError(`%${type} format: ${kind} is required, not ${typeName(value)}`);
   if (typeof number === 'number' && !Number.isFinite(number)) throw valueError('cannot convert float to integer');
   if (value instanceof Float && kind === 'an integer')
@@ -130,35 +130,42 @@ function whole(given: Value, type: string, kind: string): bigint {
   return BigInt(typeof number === 'number' ? Math.trunc(number) : number);
 }
 
-function decimal(value: Value, precision: number | undefined, type: string): string {
+function decimal(value: PyValue, precision: number | undefined, type: string): string {
   const number = whole(value, type, 'a real number');
-  const digits = (number < 0n ? -number : number).toString().padStart(bounded(precision ?? 0), '0');
+  const digits = (number < 0n ? -number : number).toString().padStart(checkFormatWidth(precision ?? 0), '0');
   return number < 0n ? `-${digits}` : digits;
 }
 
-function radix(value: Value, { flags, precision, type }: Spec): string {
+function radix(value: PyValue, { flags, precision, type }: Spec): string {
   const number = whole(value, type, 'an integer');
-  const text = (number < 0n ? -number : number).toString(type === 'o' ? 8 : 16).padStart(bounded(precision ?? 0), '0');
+  const text = (number < 0n ? -number : number)
+    .toString(type === 'o' ? 8 : 16)
+    .padStart(checkFormatWidth(precision ?? 0), '0');
   const body = (flags.includes('#') ? (type === 'o' ? '0o' : '0x') : '') + text;
   return (number < 0n ? '-' : '') + (type === 'X' ? body.toUpperCase() : body);
 }
 
-function float(given: Value, { flags, precision, type }: Spec): string {
-  const value = plain(given, new Float(0));
-  const number = numeric(value);
+function float(given: PyValue, { flags, precision, type }: Spec): string {
+  const value = toPlainValue(given, new Float(0));
+  const number = toJsNumber(value);
   if (number === undefined) throw typeError(`must be real number, not ${typeName(value)}`);
-  const text = floatSpec(Number(number), type.toLowerCase(), precision, flags.includes('#'));
+  const text = formatFloatByType(Number(number), type.toLowerCase(), precision, flags.includes('#'));
   return type === type.toUpperCase() ? text.toUpperCase() : text;
 }
 
 /** Formats a float for `%e`, `%f` or `%g`, with a leading `-` if negative. */
-export function floatSpec(value: number, type: string, precision: number | undefined, alternate: boolean): string {
+export function formatFloatByType(
+  value: number,
+  type: string,
+  precision: number | undefined,
+  alternate: boolean,
+): string {
   const size = Math.abs(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return `${sign}inf`;
-  const digits = bounded(precision ?? 6);
-  if (type === 'f') return sign + fixedText(size, digits) + (alternate && digits === 0 ? '.' : '');
-  if (type === 'e') return sign + exponentialText(size, digits);
-  return sign + generalText(size, Math.max(1, digits), alternate);
+  const digits = checkFormatWidth(precision ?? 6);
+  if (type === 'f') return sign + formatFloatFixed(size, digits) + (alternate && digits === 0 ? '.' : '');
+  if (type === 'e') return sign + formatFloatExponential(size, digits);
+  return sign + formatFloatGeneral(size, Math.max(1, digits), alternate);
 }

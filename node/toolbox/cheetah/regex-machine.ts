@@ -2,10 +2,10 @@
  * A backtracking regex engine with an explicit stack. It charges steps to the template's budget, so catastrophic
  * patterns are stopped; JavaScript's own engine cannot be interrupted.
  */
-import { limitFault } from './errors.js';
-import type { Program, Step } from './regex-program.js';
+import { interpreterLimitError } from './errors.js';
+import type { RegexInstruction, RegexProgram } from './regex-program.js';
 import { isAsciiWord, isWord, lower } from './regex-syntax.js';
-import type { Meter } from './values.js';
+import type { EvaluationMeter } from './values.js';
 
 const STACK_MAX = 400_000;
 /** Number of regex instructions that cost one interpreter step. */
@@ -23,7 +23,7 @@ const RESTORE = 1;
 const SHORTER = 2;
 const LONGER = 3;
 
-export class Input {
+export class RegexInput {
   readonly codes: Uint32Array;
   private readonly wide: boolean;
 
@@ -44,12 +44,12 @@ export class Input {
 
 /** Matches at `start` and, if `search` is set, at later positions. Returns the start and end offsets of the groups. */
 export function runRegex(
-  program: Program,
-  input: Input,
+  program: RegexProgram,
+  input: RegexInput,
   start: number,
   search: boolean,
   mode: MatchMode,
-  meter: Pick<Meter, 'step'>,
+  meter: Pick<EvaluationMeter, 'step'>,
 ): number[] | undefined {
   const runner = new Runner(input, meter, mode.full ?? false);
   const last = search ? input.codes.length : start;
@@ -80,8 +80,8 @@ class Runner {
   private instructions = 0;
 
   constructor(
-    private readonly input: Input,
-    private readonly meter: Pick<Meter, 'step'>,
+    private readonly input: RegexInput,
+    private readonly meter: Pick<EvaluationMeter, 'step'>,
     private readonly full: boolean,
   ) {}
 
@@ -98,14 +98,14 @@ class Runner {
    * Returns the end offset of the match, or -1. The match may not end at `banned`. A subprogram (`part`) may end
    * anywhere.
    */
-  run(steps: readonly Step[], start: number, slots: number[], banned: number, part = false): number {
+  run(steps: readonly RegexInstruction[], start: number, slots: number[], banned: number, part = false): number {
     const { codes } = this.input;
     const stack: number[] = [];
     let pc = 0;
     let at = start;
     while (true) {
       this.count();
-      const step = steps[pc] as Step;
+      const step = steps[pc] as RegexInstruction;
       let ok = true;
       switch (step.op) {
         case 'set':
@@ -199,7 +199,7 @@ class Runner {
           if (part || ((!this.full || at === codes.length) && at !== banned)) return at;
           ok = false;
       }
-      if (stack.length > STACK_MAX) throw limitFault('a regular expression needs too much backtracking');
+      if (stack.length > STACK_MAX) throw interpreterLimitError('a regular expression needs too much backtracking');
       if (ok) continue;
       const back = this.backtrack(stack, slots, steps);
       if (back === undefined) return -1;
@@ -212,7 +212,11 @@ class Runner {
     for (const [slot, old] of before.entries()) if (slots[slot] !== old) stack.push(RESTORE, slot, old, 0);
   }
 
-  private backtrack(stack: number[], slots: number[], steps: readonly Step[]): [pc: number, at: number] | undefined {
+  private backtrack(
+    stack: number[],
+    slots: number[],
+    steps: readonly RegexInstruction[],
+  ): [pc: number, at: number] | undefined {
     while (stack.length > 0) {
       const d = stack.pop() as number;
       const c = stack.pop() as number;
@@ -233,7 +237,7 @@ class Runner {
     return undefined;
   }
 
-  private matchesAnchor(kind: Extract<Step, { op: 'anchor' }>['at'], ascii: boolean, at: number): boolean {
+  private matchesAnchor(kind: Extract<RegexInstruction, { op: 'anchor' }>['at'], ascii: boolean, at: number): boolean {
     const { codes } = this.input;
     const test = ascii ? isAsciiWord : isWord;
     switch (kind) {

@@ -1,33 +1,33 @@
 /** Compiles a regular expression's syntax tree into instructions for regex-machine.ts. */
-import { limitFault } from './errors.js';
-import { type RegexStart, startOf } from './regex-start.js';
-import { type Node, parseRegex, regexError, type Test } from './regex-syntax.js';
+import { interpreterLimitError } from './errors.js';
+import { analyzeRegexStart, type RegexStartHints } from './regex-start.js';
+import { type CodePointTest, parseRegex, type RegexNode, regexError } from './regex-syntax.js';
 
-export type Step =
-  | { op: 'set'; test: Test }
+export type RegexInstruction =
+  | { op: 'set'; test: CodePointTest }
   /** Repeats a single character set: a fast path for the most common loop. */
-  | { op: 'run'; test: Test; least: number; most: number; lazy: boolean; possessive: boolean }
+  | { op: 'run'; test: CodePointTest; least: number; most: number; lazy: boolean; possessive: boolean }
   | { op: 'split'; first: number; second: number }
   | { op: 'jump'; to: number }
   | { op: 'save'; slot: number }
   /** Exits a loop unless the position has advanced since the slot was saved. */
   | { op: 'moved'; slot: number }
-  | { op: 'anchor'; at: Extract<Node, { kind: 'anchor' }>['at']; ascii: boolean }
-  | { op: 'look'; program: Step[]; negative: boolean; back: number }
-  | { op: 'atomic'; program: Step[] }
+  | { op: 'anchor'; at: Extract<RegexNode, { kind: 'anchor' }>['at']; ascii: boolean }
+  | { op: 'look'; program: RegexInstruction[]; negative: boolean; back: number }
+  | { op: 'atomic'; program: RegexInstruction[] }
   | { op: 'back'; index: number; fold: boolean }
   | { op: 'condition'; index: number; otherwise: number }
   | { op: 'match' };
 
-export interface Program {
+export interface RegexProgram {
   pattern: string;
   flags: number;
-  steps: Step[];
+  steps: RegexInstruction[];
   groups: number;
   /** Number of slots for capture offsets and loop positions. */
   slots: number;
   names: ReadonlyMap<string, number>;
-  start: RegexStart;
+  start: RegexStartHints;
   /** Approximate memory cost: pattern characters plus instructions. */
   weight: number;
 }
@@ -39,11 +39,11 @@ const CACHED_MAX = 300;
 /** Maximum total weight of the cached regex programs. */
 const CACHED_WEIGHT_MAX = 500_000;
 
-const cached = new Map<string, Program>();
+const cached = new Map<string, RegexProgram>();
 let cachedWeight = 0;
 
 /** Compiles a pattern, with caching: wrappers use the same patterns for every job. */
-export function programOf(pattern: string, flags: number): Program {
+export function compileRegexCached(pattern: string, flags: number): RegexProgram {
   if (pattern.length > PATTERN_CHARS_MAX) {
     throw regexError(`the pattern is longer than ${PATTERN_CHARS_MAX} characters`);
   }
@@ -60,13 +60,13 @@ export function programOf(pattern: string, flags: number): Program {
   return compiled;
 }
 
-export function compileRegex(pattern: string, flags: number): Program {
+export function compileRegex(pattern: string, flags: number): RegexProgram {
   const syntax = parseRegex(pattern, flags);
   const writer = new Writer((syntax.groups + 1) * 2);
   const steps = writer.program(syntax.root);
   const { flags: all, groups, names } = syntax;
   const weight = pattern.length + Math.max(writer.written, Math.floor(writer.visited / VISITS_PER_STEP));
-  return { pattern, flags: all, steps, groups, slots: writer.slots, names, start: startOf(steps), weight };
+  return { pattern, flags: all, steps, groups, slots: writer.slots, names, start: analyzeRegexStart(steps), weight };
 }
 
 class Writer {
@@ -75,21 +75,22 @@ class Writer {
 
   constructor(public slots: number) {}
 
-  program(node: Node): Step[] {
-    const steps: Step[] = [];
+  program(node: RegexNode): RegexInstruction[] {
+    const steps: RegexInstruction[] = [];
     this.write(node, steps);
     this.push(steps, { op: 'match' });
     return steps;
   }
 
-  private push(steps: Step[], step: Step): number {
-    if (++this.written > STEPS_MAX) throw limitFault('a regular expression that is too large');
+  private push(steps: RegexInstruction[], step: RegexInstruction): number {
+    if (++this.written > STEPS_MAX) throw interpreterLimitError('a regular expression that is too large');
     return steps.push(step) - 1;
   }
 
-  private write(node: Node, steps: Step[]): void {
+  private write(node: RegexNode, steps: RegexInstruction[]): void {
     // Limit node visits too: a repeated empty group emits no instructions.
-    if (++this.visited > VISITS_PER_STEP * STEPS_MAX) throw limitFault('a regular expression that is too large');
+    if (++this.visited > VISITS_PER_STEP * STEPS_MAX)
+      throw interpreterLimitError('a regular expression that is too large');
     switch (node.kind) {
       case 'set':
         this.push(steps, { op: 'set', test: node.test });
@@ -124,10 +125,10 @@ class Writer {
         this.push(steps, { op: 'back', index: node.index, fold: node.fold });
         return;
       case 'condition': {
-        const condition: Step = { op: 'condition', index: node.index, otherwise: 0 };
+        const condition: RegexInstruction = { op: 'condition', index: node.index, otherwise: 0 };
         this.push(steps, condition);
         this.write(node.yes, steps);
-        const jump: Step = { op: 'jump', to: 0 };
+        const jump: RegexInstruction = { op: 'jump', to: 0 };
         this.push(steps, jump);
         condition.otherwise = steps.length;
         this.write(node.no, steps);
@@ -136,7 +137,7 @@ class Writer {
     }
   }
 
-  private choice(items: readonly Node[], steps: Step[]): void {
+  private choice(items: readonly RegexNode[], steps: RegexInstruction[]): void {
     const jumps: { op: 'jump'; to: number }[] = [];
     for (const [index, item] of items.entries()) {
       if (index === items.length - 1) {
@@ -154,7 +155,7 @@ class Writer {
     for (const jump of jumps) jump.to = steps.length;
   }
 
-  private repeat(node: Extract<Node, { kind: 'repeat' }>, steps: Step[]): void {
+  private repeat(node: Extract<RegexNode, { kind: 'repeat' }>, steps: RegexInstruction[]): void {
     const { body, least, most, mode } = node;
     if (body.kind === 'set') {
       this.push(steps, {
@@ -204,7 +205,7 @@ class Writer {
 }
 
 /** Returns the number of characters that a pattern matches, or undefined if that varies. */
-function widthOf(node: Node): number | undefined {
+function widthOf(node: RegexNode): number | undefined {
   switch (node.kind) {
     case 'set':
       return 1;

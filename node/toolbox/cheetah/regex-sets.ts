@@ -1,19 +1,19 @@
 /** Regex character sets. They are tested for every input character, so lookups must be fast even for large sets. */
 
 /** Tests whether a code point is in a character set. */
-export type Test = (code: number) => boolean;
+export type CodePointTest = (code: number) => boolean;
 
-const negations = new Map<Test, Test>();
+const negations = new Map<CodePointTest, CodePointTest>();
 
 /** Returns the memoised negation of a built-in class such as `\w`, so that sets can deduplicate it by identity. */
-export function negated(test: Test): Test {
+export function negateCharClass(test: CodePointTest): CodePointTest {
   const negation = negations.get(test) ?? ((code: number) => !test(code));
   negations.set(test, negation);
   return negation;
 }
 
 /** Creates a membership test for code point ranges. Uses binary search, because a set may have thousands. */
-export function withinOne(ranges: [low: number, high: number][]): Test {
+export function createCharRangeTest(ranges: [low: number, high: number][]): CodePointTest {
   const lows: number[] = [];
   const highs: number[] = [];
   for (const [low, high] of ranges.sort((a, b) => a[0] - b[0])) {

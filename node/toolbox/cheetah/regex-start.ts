@@ -2,10 +2,10 @@
  * Analyses the start of a regex, so that a search can skip positions where it cannot match. Otherwise a search through
  * megabytes of tool output would try every character, and `.*error` would be quadratic per line.
  */
-import type { Step } from './regex-program.js';
-import type { Test } from './regex-syntax.js';
+import type { RegexInstruction } from './regex-program.js';
+import type { CodePointTest } from './regex-syntax.js';
 
-export interface RegexStart {
+export interface RegexStartHints {
   /**
    * 1 for each ASCII code that can start a match; non-ASCII characters always can. Undefined if a match can be empty.
    */
@@ -14,21 +14,21 @@ export interface RegexStart {
    * The character set of a leading unbounded repeat. If a match fails at the start of such a run, it fails throughout
    * the run, which can be skipped.
    */
-  runs: Test | undefined;
+  runs: CodePointTest | undefined;
 }
 
-export function startOf(steps: readonly Step[]): RegexStart {
+export function analyzeRegexStart(steps: readonly RegexInstruction[]): RegexStartHints {
   const firsts = new Uint8Array(128);
   const mayBeEmpty = collect(steps, firsts);
   return { firsts: mayBeEmpty ? undefined : firsts, runs: leadingRun(steps) };
 }
 
 /** Marks the characters that can start a match in `firsts`. Returns true if a match might be empty. */
-function collect(steps: readonly Step[], firsts: Uint8Array): boolean {
+function collect(steps: readonly RegexInstruction[], firsts: Uint8Array): boolean {
   const seen = new Set<number>();
   const waiting = [0];
   let empty = false;
-  const add = (test: Test) => {
+  const add = (test: CodePointTest) => {
     for (let code = 0; code < firsts.length; code++) if (test(code)) firsts[code] = 1;
   };
   for (let pc = waiting.pop(); pc !== undefined; pc = waiting.pop()) {
@@ -71,14 +71,14 @@ function collect(steps: readonly Step[], firsts: Uint8Array): boolean {
   return empty;
 }
 
-function leadingRun(steps: readonly Step[]): Test | undefined {
+function leadingRun(steps: readonly RegexInstruction[]): CodePointTest | undefined {
   const first = steps.find(({ op }) => op !== 'save');
   if (first?.op !== 'run' || first.most !== Number.POSITIVE_INFINITY || dependsOnCaptures(steps)) return undefined;
   return first.test;
 }
 
 /** Whether the program has backreferences or group conditions, whose result depends on where the match began. */
-function dependsOnCaptures(steps: readonly Step[]): boolean {
+function dependsOnCaptures(steps: readonly RegexInstruction[]): boolean {
   return steps.some(
     (step) =>
       step.op === 'back' ||

@@ -2,46 +2,47 @@
  * Parses Python regular expressions into a syntax tree for regex-machine.ts. They are not translated to JavaScript,
  * whose engine cannot be interrupted and has different groups, classes and anchors.
  */
-import { limitFault, PythonError, unsupported } from './errors.js';
-import { negated, type Test, withinOne } from './regex-sets.js';
+import { interpreterLimitError, PythonError, unsupportedConstructError } from './errors.js';
+import { type CodePointTest, createCharRangeTest, negateCharClass } from './regex-sets.js';
 
-export const FLAGS = { A: 256, I: 2, L: 4, M: 8, S: 16, U: 32, X: 64 } as const;
+export const REGEX_FLAGS = { A: 256, I: 2, L: 4, M: 8, S: 16, U: 32, X: 64 } as const;
 
-export type { Test } from './regex-sets.js';
+export type { CodePointTest } from './regex-sets.js';
 
-export type Node =
-  | { kind: 'set'; test: Test }
-  | { kind: 'sequence'; items: Node[] }
-  | { kind: 'choice'; items: Node[] }
-  | { kind: 'group'; index: number; body: Node }
-  | { kind: 'repeat'; body: Node; least: number; most: number; mode: 'greedy' | 'lazy' | 'possessive' }
+export type RegexNode =
+  | { kind: 'set'; test: CodePointTest }
+  | { kind: 'sequence'; items: RegexNode[] }
+  | { kind: 'choice'; items: RegexNode[] }
+  | { kind: 'group'; index: number; body: RegexNode }
+  | { kind: 'repeat'; body: RegexNode; least: number; most: number; mode: 'greedy' | 'lazy' | 'possessive' }
   | { kind: 'anchor'; at: 'start' | 'end' | 'line-start' | 'line-end' | 'final' | 'word' | 'no-word'; ascii: boolean }
-  | { kind: 'look'; behind: boolean; negative: boolean; body: Node }
-  | { kind: 'atomic'; body: Node }
+  | { kind: 'look'; behind: boolean; negative: boolean; body: RegexNode }
+  | { kind: 'atomic'; body: RegexNode }
   | { kind: 'back'; index: number; fold: boolean }
-  | { kind: 'condition'; index: number; yes: Node; no: Node };
+  | { kind: 'condition'; index: number; yes: RegexNode; no: RegexNode };
 
-export interface Syntax {
-  root: Node;
+export interface ParsedRegex {
+  root: RegexNode;
   groups: number;
   names: ReadonlyMap<string, number>;
   flags: number;
 }
 
 const DEPTH_MAX = 100;
-export const REPEAT_MAX = 1_000_000;
+export const REGEX_REPEAT_MAX = 1_000_000;
 export const regexError = (reason: string) => new PythonError('error', reason);
 
-const isDigit: Test = (code) => (code < 128 ? code >= 48 && code <= 57 : /\p{Nd}/u.test(String.fromCodePoint(code)));
-const isAsciiDigit: Test = (code) => code >= 48 && code <= 57;
-const isSpace: Test = (code) =>
+const isDigit: CodePointTest = (code) =>
+  code < 128 ? code >= 48 && code <= 57 : /\p{Nd}/u.test(String.fromCodePoint(code));
+const isAsciiDigit: CodePointTest = (code) => code >= 48 && code <= 57;
+const isSpace: CodePointTest = (code) =>
   (code >= 9 && code <= 13) ||
   (code >= 28 && code <= 32) ||
   (code > 127 && /[\s\u0085]/.test(String.fromCodePoint(code)));
-const isAsciiSpace: Test = (code) => (code >= 9 && code <= 13) || code === 32;
-export const isAsciiWord: Test = (code) =>
+const isAsciiSpace: CodePointTest = (code) => (code >= 9 && code <= 13) || code === 32;
+export const isAsciiWord: CodePointTest = (code) =>
   (code >= 97 && code <= 122) || (code >= 65 && code <= 90) || (code >= 48 && code <= 57) || code === 95;
-export const isWord: Test = (code) =>
+export const isWord: CodePointTest = (code) =>
   code < 128 ? isAsciiWord(code) : /[\p{L}\p{N}]/u.test(String.fromCodePoint(code));
 
 /** Converts a code point to lower case, for case-insensitive matching. */
@@ -58,7 +59,7 @@ function upper(code: number): number {
 
 export { isAsciiWord as isAsciiWordCode, lower as folded };
 
-export function parseRegex(pattern: string, flags: number): Syntax {
+export function parseRegex(pattern: string, flags: number): ParsedRegex {
   const chars = Array.from(pattern);
   for (let given = flags; ; ) {
     const parser = new Parser(chars, given);
@@ -83,14 +84,14 @@ class Parser {
     private flags: number,
   ) {}
 
-  parse(): Syntax {
+  parse(): ParsedRegex {
     const root = this.choice();
     if (this.at < this.chars.length) throw regexError(`unbalanced parenthesis at position ${this.at}`);
     return { root, groups: this.groups, names: this.names, flags: this.flags };
   }
 
-  private has(flag: keyof typeof FLAGS): boolean {
-    return (this.flags & FLAGS[flag]) !== 0;
+  private has(flag: keyof typeof REGEX_FLAGS): boolean {
+    return (this.flags & REGEX_FLAGS[flag]) !== 0;
   }
 
   private peek(): string | undefined {
@@ -112,22 +113,23 @@ class Parser {
     return text;
   }
 
-  private choice(): Node {
-    if (++this.depth > DEPTH_MAX) throw limitFault(`a regular expression nested more than ${DEPTH_MAX} levels deep`);
+  private choice(): RegexNode {
+    if (++this.depth > DEPTH_MAX)
+      throw interpreterLimitError(`a regular expression nested more than ${DEPTH_MAX} levels deep`);
     const items = [this.sequence()];
     while (this.accept('|')) items.push(this.sequence());
     this.depth--;
-    return items.length === 1 ? (items[0] as Node) : { kind: 'choice', items };
+    return items.length === 1 ? (items[0] as RegexNode) : { kind: 'choice', items };
   }
 
-  private sequence(): Node {
-    const items: Node[] = [];
+  private sequence(): RegexNode {
+    const items: RegexNode[] = [];
     for (let char = this.peek(); char !== undefined && char !== '|' && char !== ')'; char = this.peek()) {
       if (this.has('X') && this.skipVerbose(char)) continue;
       const item = this.item(char);
       if (item) items.push(this.repeated(item));
     }
-    return items.length === 1 ? (items[0] as Node) : { kind: 'sequence', items };
+    return items.length === 1 ? (items[0] as RegexNode) : { kind: 'sequence', items };
   }
 
   private skipVerbose(char: string): boolean {
@@ -137,7 +139,7 @@ class Parser {
     return true;
   }
 
-  private item(char: string): Node | undefined {
+  private item(char: string): RegexNode | undefined {
     const start = this.at++;
     switch (char) {
       case '.': {
@@ -164,7 +166,7 @@ class Parser {
     }
   }
 
-  private literal(code: number): Node {
+  private literal(code: number): RegexNode {
     if (!this.has('I')) return { kind: 'set', test: (other) => other === code };
     const low = lower(code);
     return { kind: 'set', test: (other) => other === code || lower(other) === low };
@@ -180,7 +182,7 @@ class Parser {
     return { least, most, end: start + found[0].length };
   }
 
-  private repeated(given: Node): Node {
+  private repeated(given: RegexNode): RegexNode {
     let body = given;
     for (let first = true; ; first = false) {
       if (this.has('X')) for (let char = this.peek(); char !== undefined && this.skipVerbose(char); char = this.peek());
@@ -200,13 +202,14 @@ class Parser {
       if (!first) throw regexError(`multiple repeat at position ${start}`);
       if (body.kind === 'anchor') throw regexError(`nothing to repeat at position ${start}`);
       if (range.most < range.least) throw regexError(`min repeat greater than max repeat at position ${start}`);
-      if (range.least > REPEAT_MAX) throw limitFault('a repetition in a regular expression is too large');
+      if (range.least > REGEX_REPEAT_MAX)
+        throw interpreterLimitError('a repetition in a regular expression is too large');
       const mode = this.accept('?') ? 'lazy' : this.accept('+') ? 'possessive' : 'greedy';
       body = { kind: 'repeat', body, ...range, mode };
     }
   }
 
-  private group(start: number): Node | undefined {
+  private group(start: number): RegexNode | undefined {
     if (!this.accept('?')) return this.capture(start, undefined);
     if (this.accept('P<')) return this.capture(start, this.until('>', 'group name'));
     if (this.accept('P=')) {
@@ -233,14 +236,14 @@ class Parser {
     return this.inlineFlags(start);
   }
 
-  private closed(start: number, body: Node): Node {
+  private closed(start: number, body: RegexNode): RegexNode {
     if (!this.accept(')')) throw regexError(`missing ), unterminated subpattern at position ${start}`);
     return body;
   }
 
-  private capture(start: number, name: string | undefined): Node {
+  private capture(start: number, name: string | undefined): RegexNode {
     const index = ++this.groups;
-    if (index > 200) throw limitFault('more than 200 groups in a regular expression');
+    if (index > 200) throw interpreterLimitError('more than 200 groups in a regular expression');
     if (name !== undefined) {
       if (!/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) throw regexError(`bad character in group name '${name}'`);
       if (this.names.has(name)) throw regexError(`redefinition of group name '${name}' at position ${start}`);
@@ -252,20 +255,23 @@ class Parser {
     return { kind: 'group', index, body };
   }
 
-  private condition(start: number): Node {
+  private condition(start: number): RegexNode {
     const name = this.until(')', 'group name');
     const index = /^\d+$/.test(name) ? Number(name) : this.names.get(name);
     if (index === undefined) throw regexError(`unknown group name '${name}' at position ${start + 3}`);
     const yes = this.sequence();
-    const no: Node = this.accept('|') ? this.sequence() : { kind: 'sequence', items: [] };
+    const no: RegexNode = this.accept('|') ? this.sequence() : { kind: 'sequence', items: [] };
     return this.closed(start, { kind: 'condition', index, yes, no });
   }
 
-  private inlineFlags(start: number): Node | undefined {
+  private inlineFlags(start: number): RegexNode | undefined {
     const found = /^([aiLmsux]*)(?:-([imsx]+))?([:)])/.exec(this.chars.slice(this.at, this.at + 20).join(''));
     if (!found) throw regexError(`unknown extension ?${this.peek() ?? ''} at position ${start + 1}`);
     const bits = (letters: string) =>
-      [...letters].reduce((sum, letter) => sum | (FLAGS[letter.toUpperCase() as keyof typeof FLAGS] ?? 0), 0);
+      [...letters].reduce(
+        (sum, letter) => sum | (REGEX_FLAGS[letter.toUpperCase() as keyof typeof REGEX_FLAGS] ?? 0),
+        0,
+      );
     const next = (this.flags | bits(found[1] ?? '')) & ~bits(found[2] ?? '');
     this.at += found[0].length;
     if (found[3] === ')') {
@@ -280,19 +286,19 @@ class Parser {
     return body;
   }
 
-  private classTest(letter: string): Test | undefined {
+  private classTest(letter: string): CodePointTest | undefined {
     const ascii = this.has('A');
-    const tests: Record<string, Test> = {
+    const tests: Record<string, CodePointTest> = {
       d: ascii ? isAsciiDigit : isDigit,
       s: ascii ? isAsciiSpace : isSpace,
       w: ascii ? isAsciiWord : isWord,
     };
     if (!'dDsSwW'.includes(letter)) return undefined;
-    const test = tests[letter.toLowerCase()] as Test;
-    return letter === letter.toLowerCase() ? test : negated(test);
+    const test = tests[letter.toLowerCase()] as CodePointTest;
+    return letter === letter.toLowerCase() ? test : negateCharClass(test);
   }
 
-  private escape(start: number): Node {
+  private escape(start: number): RegexNode {
     const char = this.chars[this.at];
     if (char === undefined) throw regexError(`bad escape (end of pattern) at position ${start}`);
     const test = this.classTest(char);
@@ -335,15 +341,15 @@ class Parser {
     const char = this.chars[this.at++] ?? '';
     const known = { a: 7, f: 12, n: 10, r: 13, t: 9, v: 11 }[char];
     if (known !== undefined) return known;
-    if (char === 'N') throw unsupported('characters by their Unicode name in a regular expression');
+    if (char === 'N') throw unsupportedConstructError('characters by their Unicode name in a regular expression');
     if (/[A-Za-z0-9]/.test(char)) throw regexError(`bad escape \\${char} at position ${start}`);
     return char.codePointAt(0) ?? 0;
   }
 
-  private set(start: number): Node {
+  private set(start: number): RegexNode {
     const isNegated = this.accept('^');
     const ranges: [low: number, high: number][] = [];
-    const classes = new Set<Test>();
+    const classes = new Set<CodePointTest>();
     for (let first = true; first || this.peek() !== ']'; first = false) {
       if (this.at >= this.chars.length) throw regexError(`unterminated character set at position ${start}`);
       const low = this.setItem();
@@ -358,14 +364,16 @@ class Parser {
       else classes.add(low);
     }
     this.at++;
-    const listed = withinOne(ranges);
+    const listed = createCharRangeTest(ranges);
     const named = [...classes];
-    const within: Test = (code) => listed(code) || named.some((test) => test(code));
-    const test: Test = this.has('I') ? (code) => within(code) || within(lower(code)) || within(upper(code)) : within;
+    const within: CodePointTest = (code) => listed(code) || named.some((test) => test(code));
+    const test: CodePointTest = this.has('I')
+      ? (code) => within(code) || within(lower(code)) || within(upper(code))
+      : within;
     return { kind: 'set', test: isNegated ? (code) => !test(code) : test };
   }
 
-  private setItem(): number | Test {
+  private setItem(): number | CodePointTest {
     const start = this.at;
     const char = this.chars[this.at++] ?? '';
     if (char !== '\\') return char.codePointAt(0) ?? 0;

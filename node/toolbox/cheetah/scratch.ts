@@ -2,12 +2,12 @@
  * The virtual environment of a template: working folder, random numbers and temporary files. Random numbers are seeded,
  * so a job always renders the same. Temporary files are held in memory, and the caller writes them to disk afterwards.
  */
-import { limitFault } from './errors.js';
+import { interpreterLimitError } from './errors.js';
 
 const FILES_MAX = 1000;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789_';
 
-export class Scratch {
+export class TemplateScratchSpace {
   /** The contents of the temporary files, by path. */
   readonly files = new Map<string, string>();
   readonly folders = new Set<string>();
@@ -42,7 +42,7 @@ export class Scratch {
 
   /** Generates an unused path in the temporary folder. Templates cannot choose another folder. */
   path(prefix: string, suffix: string): string {
-    if (++this.count > FILES_MAX) throw limitFault(`more than ${FILES_MAX} temporary files`);
+    if (++this.count > FILES_MAX) throw interpreterLimitError(`more than ${FILES_MAX} temporary files`);
     const middle = Array.from({ length: 8 }, () => LETTERS[Math.floor(this.next() * LETTERS.length)] ?? '_').join('');
     const plain = (text: string) => text.replace(/[^\w.-]/g, '_').slice(0, 100);
     return `${this.temporary}/${plain(prefix)}${this.count}${middle}${plain(suffix)}`;

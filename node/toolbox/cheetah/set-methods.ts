@@ -2,34 +2,34 @@
 import { isSubset } from './compare.js';
 import { attributeError, typeError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { type Method, type Methods, take } from './functions.js';
-import { iterate } from './iterate.js';
-import { arithmetic } from './operators.js';
-import { type Arguments, type Meter, PySet, type Value, WEIGHT } from './values.js';
+import { type Method, type PyMethodTable, unpackArguments } from './functions.js';
+import { collectIterable } from './iterate.js';
+import { applyBinaryOperator } from './operators.js';
+import { type CallArguments, type EvaluationMeter, MEMORY_WEIGHT, PySet, type PyValue } from './values.js';
 
 const table = new Map<string, Method<PySet>>();
 
-function setOf(value: Value, meter: Meter): PySet {
+function setOf(value: PyValue, meter: EvaluationMeter): PySet {
   if (value instanceof PySet) return value;
-  const items = iterate(value, meter);
-  meter.size(items.length, WEIGHT.entry);
+  const items = collectIterable(value, meter);
+  meter.size(items.length, MEMORY_WEIGHT.entry);
   return new PySet(items);
 }
 
 /** Creates a set method that applies the operator to each argument in turn. */
 function folded(operator: '|' | '&' | '-') {
-  return (self: PySet, { positional }: Arguments, meter: Meter): PySet => {
-    meter.size(self.items.size, WEIGHT.entry);
+  return (self: PySet, { positional }: CallArguments, meter: EvaluationMeter): PySet => {
+    meter.size(self.items.size, MEMORY_WEIGHT.entry);
     let result = new PySet(self.items.values(), self.frozen);
     for (const other of positional) {
-      const next = arithmetic(operator, result, setOf(other, meter), meter);
+      const next = applyBinaryOperator(operator, result, setOf(other, meter), meter);
       if (next instanceof PySet) result = next;
     }
     return result;
   };
 }
 
-function addMutator(name: string, body: (self: PySet, args: Value[], meter: Meter) => Value): void {
+function addMutator(name: string, body: (self: PySet, args: PyValue[], meter: EvaluationMeter) => PyValue): void {
   table.set(name, (self, { positional }, meter) => {
     if (self.frozen) throw attributeError(`'frozenset' object has no attribute '${name}'`);
     return body(self, positional, meter);
@@ -60,23 +60,23 @@ for (const [name, operator] of [
   );
 }
 table.set('symmetric_difference', (self, args, meter) => {
-  const [other = null] = take('symmetric_difference', args, ['other'], 1);
-  return arithmetic('^', self, setOf(other, meter), meter);
+  const [other = null] = unpackArguments('symmetric_difference', args, ['other'], 1);
+  return applyBinaryOperator('^', self, setOf(other, meter), meter);
 });
 table.set('issubset', (self, args, meter) => {
-  const [other = null] = take('issubset', args, ['other'], 1);
+  const [other = null] = unpackArguments('issubset', args, ['other'], 1);
   return isSubset(self, setOf(other, meter), meter);
 });
 table.set('issuperset', (self, args, meter) => {
-  const [other = null] = take('issuperset', args, ['other'], 1);
+  const [other = null] = unpackArguments('issuperset', args, ['other'], 1);
   return isSubset(setOf(other, meter), self, meter);
 });
 table.set('isdisjoint', (self, args, meter) => {
-  const [other = null] = take('isdisjoint', args, ['other'], 1);
-  return iterate(other, meter).every((item) => !self.has(item));
+  const [other = null] = unpackArguments('isdisjoint', args, ['other'], 1);
+  return collectIterable(other, meter).every((item) => !self.has(item));
 });
 table.set('copy', (self, _, meter) => {
-  meter.size(self.items.size, WEIGHT.entry);
+  meter.size(self.items.size, MEMORY_WEIGHT.entry);
   return new PySet(self.items.values(), self.frozen);
 });
 addMutator('add', (self, [item], meter) => {
@@ -105,9 +105,9 @@ addMutator('clear', (self) => {
   return null;
 });
 
-function remove(self: PySet, item: Value): boolean {
+function remove(self: PySet, item: PyValue): boolean {
   const [key] = new PySet([item]).items.keys();
   return key !== undefined && self.items.delete(key);
 }
 
-export const SET_METHODS = table as unknown as Methods<never>;
+export const SET_METHODS = table as unknown as PyMethodTable<never>;

@@ -1,9 +1,9 @@
 /** Parses Python's simple statements, for `#silent` and for the blocks in statement.ts. */
-import { syntaxFault, unsupported } from './errors.js';
+import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import type { ExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import type { Lexer } from './lexer.js';
-import type { BinaryOperator, Import, Target, TemplateNode } from './syntax.js';
+import type { AssignmentTarget, BinaryOperator, Import, TemplateNode } from './syntax.js';
 
 /** A parsed simple statement: imports or a syntax node. Neither is set for `pass`. */
 export interface Statement {
@@ -22,17 +22,17 @@ export function readAssignment(
   const target = parser.parseTarget();
   const token = lexer.peek();
   const assignment = token.kind === 'operator' ? ASSIGNMENT.exec(token.text) : null;
-  if (!assignment) throw syntaxFault(`expected '=', found ${lexer.found()}`, token.start);
+  if (!assignment) throw templateSyntaxError(`expected '=', found ${lexer.found()}`, token.start);
   lexer.take();
   const operator = assignment[1] as BinaryOperator | undefined;
-  if (operator && target.kind === 'unpack') throw syntaxFault('an augmented assignment to several names', at);
-  if (global && !startsWithName(target)) throw unsupported('#set global with anything but one name', at);
+  if (operator && target.kind === 'unpack') throw templateSyntaxError('an augmented assignment to several names', at);
+  if (global && !startsWithName(target)) throw unsupportedConstructError('#set global with anything but one name', at);
   const value = parser.parse();
-  if (lexer.isOperator('=')) throw unsupported('several assignments in one #set', lexer.peek().start);
+  if (lexer.isOperator('=')) throw unsupportedConstructError('several assignments in one #set', lexer.peek().start);
   return { kind: 'set', target, operator, value, global, at };
 }
 
-function startsWithName(target: Target): boolean {
+function startsWithName(target: AssignmentTarget): boolean {
   if (target.kind === 'name') return true;
   return target.kind === 'item' && target.object.kind === 'name';
 }

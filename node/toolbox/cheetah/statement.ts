@@ -2,17 +2,17 @@
  * Parses indented Python blocks, between `<%` and `%>` or in a `<code>` file, into the same syntax tree as directives.
  */
 import type { ParseContext } from './context.js';
-import { syntaxFault, unsupported } from './errors.js';
+import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { Lexer } from './lexer.js';
 import { readStatement } from './simple-statement.js';
-import type { Expression, Handler, Import, TemplateNode } from './syntax.js';
+import type { ExceptClause, Expression, Import, TemplateNode } from './syntax.js';
 
 const DEPTH_MAX = 100;
 const TAB = ' '.repeat(8);
 const UNSUPPORTED = ['class', 'global', 'nonlocal', 'async', 'yield'];
 
-export function readPython(
+export function parsePythonBlock(
   source: string,
   { from, to }: { from: number; to: number },
   context: ParseContext,
@@ -24,7 +24,7 @@ export function readPython(
   lexer.moveTo(from + 1);
   lexer.enter();
   const value = parser.parse();
-  if (lexer.peek().kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, lexer.peek().start);
+  if (lexer.peek().kind !== 'end') throw templateSyntaxError(`unexpected ${lexer.found()}`, lexer.peek().start);
   return { imports: [], nodes: [{ kind: 'print', value, at: from }] };
 }
 
@@ -81,7 +81,7 @@ class BlockReader {
     }
     if (lexer.acceptWord('try')) {
       const body = this.body();
-      const handlers: Handler[] = [];
+      const handlers: ExceptClause[] = [];
       while (follows('except')) {
         const type = lexer.isOperator(':') ? undefined : parser.expression();
         handlers.push({ type, name: lexer.acceptWord('as') ? this.newName() : undefined, body: this.body() });
@@ -125,12 +125,12 @@ class BlockReader {
     if (lexer.peek().kind !== 'end') return this.line();
     this.skipEmptyLines();
     const inner = this.indent;
-    if (inner < 0) throw unsupported('a Python block that continues after %>', start);
-    if (inner <= outer) throw syntaxFault('expected an indented block', start);
-    if (++this.depth > DEPTH_MAX) throw syntaxFault(`more than ${DEPTH_MAX} nested blocks`, start);
+    if (inner < 0) throw unsupportedConstructError('a Python block that continues after %>', start);
+    if (inner <= outer) throw templateSyntaxError('expected an indented block', start);
+    if (++this.depth > DEPTH_MAX) throw templateSyntaxError(`more than ${DEPTH_MAX} nested blocks`, start);
     const nodes: TemplateNode[] = [];
     while (this.indent === inner) nodes.push(...this.statement());
-    if (this.indent > outer) throw syntaxFault('unexpected indentation', lexer.peek().start);
+    if (this.indent > outer) throw templateSyntaxError('unexpected indentation', lexer.peek().start);
     this.depth -= 1;
     return nodes;
   }
@@ -140,7 +140,7 @@ class BlockReader {
     const nodes: TemplateNode[] = [];
     do nodes.push(this.simple());
     while (lexer.accept(';') && lexer.peek().kind !== 'end');
-    if (lexer.peek().kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, lexer.peek().start);
+    if (lexer.peek().kind !== 'end') throw templateSyntaxError(`unexpected ${lexer.found()}`, lexer.peek().start);
     this.skipEmptyLines();
     return nodes;
   }
@@ -151,7 +151,7 @@ class BlockReader {
     const optional = (): Expression | undefined =>
       lexer.peek().kind === 'end' || lexer.isOperator(';') ? undefined : parser.parse();
     const refused = UNSUPPORTED.find((word) => lexer.isWord(word));
-    if (refused) throw unsupported(`the Python statement '${refused}'`, at);
+    if (refused) throw unsupportedConstructError(`the Python statement '${refused}'`, at);
     for (const kind of ['break', 'continue'] as const) if (lexer.acceptWord(kind)) return { kind, at };
     if (lexer.acceptWord('return')) return { kind: 'return', value: optional(), at };
     if (lexer.acceptWord('raise')) {

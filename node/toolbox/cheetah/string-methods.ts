@@ -1,28 +1,28 @@
 /** Python's string methods. */
 import { formatBraces } from './brace-format.js';
 import { attributeError, typeError, valueError } from './errors.js';
-import { type Method, type Methods, registrar, textOf, wholeOf } from './functions.js';
-import { iterate } from './iterate.js';
-import { itemOf } from './subscript.js';
-import { characterOf, characters, lengthOfText } from './text.js';
+import { createMethodRegistrar, expectPyInt, expectPyString, type Method, type PyMethodTable } from './functions.js';
+import { collectIterable } from './iterate.js';
+import { getSubscript } from './subscript.js';
+import { charFromCodePoint, codePointLength, indexByCodePoint } from './text.js';
 import {
-  chargeText,
+  chargeStringSteps,
   Dict,
   DictView,
-  type Meter,
+  type EvaluationMeter,
+  isTruthy,
+  MEMORY_WEIGHT,
   PySet,
-  plain,
+  type PyValue,
   Range,
   TemplateObject,
   Tuple,
-  truth,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
 const table = new Map<string, Method<string>>();
-const method = registrar(table, (self, name, meter) =>
+const method = createMethodRegistrar(table, (self, name, meter) =>
   meter.step(1 + Math.floor(self.length / (SLOW.has(name) ? 10 : 100))),
 );
 
@@ -46,8 +46,9 @@ export function splitLines(text: string): string[] {
   return [...(text.match(LINES) ?? [])];
 }
 
-function stripped(self: string, given: Value | undefined, left: boolean, right: boolean): string {
-  const chars = given === undefined || plain(given) === null ? undefined : new Set(textOf(given, 'strip arg'));
+function stripped(self: string, given: PyValue | undefined, left: boolean, right: boolean): string {
+  const chars =
+    given === undefined || toPlainValue(given) === null ? undefined : new Set(expectPyString(given, 'strip arg'));
   const shouldStrip = chars ? (char: string) => chars.has(char) : (char: string) => ONE_SPACE.test(char);
   let [from, to] = [0, self.length];
   while (left && from < to && shouldStrip(self[from] ?? '')) from++;
@@ -57,17 +58,17 @@ function stripped(self: string, given: Value | undefined, left: boolean, right: 
 
 function split(
   self: string,
-  given: Value | undefined,
-  most: Value | undefined,
+  given: PyValue | undefined,
+  most: PyValue | undefined,
   fromRight: boolean,
-  meter: Meter,
-): Value {
-  const limit = most === undefined ? -1 : wholeOf(most, 'maxsplit');
-  const bare = given === undefined || plain(given) === null;
-  const separator = bare ? '' : textOf(given, 'the separator');
+  meter: EvaluationMeter,
+): PyValue {
+  const limit = most === undefined ? -1 : expectPyInt(most, 'maxsplit');
+  const bare = given === undefined || toPlainValue(given) === null;
+  const separator = bare ? '' : expectPyString(given, 'the separator');
   if (!bare && separator === '') throw valueError('empty separator');
   const pieces = bare ? words(self) : self.split(separator).map((text) => ({ text, start: 0, end: 0 }));
-  meter.size(pieces.length, WEIGHT.text);
+  meter.size(pieces.length, MEMORY_WEIGHT.text);
   if (limit < 0 || pieces.length <= limit + (bare ? 0 : 1)) return pieces.map(({ text }) => text);
   if (bare) return splitWords(self, pieces, limit, fromRight);
   const texts = pieces.map(({ text }) => text);
@@ -97,7 +98,7 @@ function words(text: string): Word[] {
   return found;
 }
 
-function splitWords(self: string, pieces: readonly Word[], limit: number, fromRight: boolean): Value {
+function splitWords(self: string, pieces: readonly Word[], limit: number, fromRight: boolean): PyValue {
   if (!fromRight) {
     const rest = pieces[limit];
     const before = pieces.slice(0, limit).map(({ text }) => text);
@@ -108,21 +109,21 @@ function splitWords(self: string, pieces: readonly Word[], limit: number, fromRi
   return last ? [self.slice(0, last.end), ...after] : after;
 }
 
-function partition(self: string, given: Value | undefined, fromRight: boolean): Value {
-  const separator = textOf(given, 'separator');
+function partition(self: string, given: PyValue | undefined, fromRight: boolean): PyValue {
+  const separator = expectPyString(given, 'separator');
   if (separator === '') throw valueError('empty separator');
   const at = fromRight ? self.lastIndexOf(separator) : self.indexOf(separator);
   if (at < 0) return new Tuple(fromRight ? ['', '', self] : [self, '', '']);
   return new Tuple([self.slice(0, at), separator, self.slice(at + separator.length)]);
 }
 
-function replace(self: string, args: (Value | undefined)[], meter: Meter): string {
-  const [from, to] = [textOf(args[0], 'replace() argument 1'), textOf(args[1], 'replace() argument 2')];
-  const limit = args[2] === undefined ? -1 : wholeOf(args[2], 'replace()');
-  const pieces = from === '' ? ['', ...characters(self), ''] : self.split(from);
+function replace(self: string, args: (PyValue | undefined)[], meter: EvaluationMeter): string {
+  const [from, to] = [expectPyString(args[0], 'replace() argument 1'), expectPyString(args[1], 'replace() argument 2')];
+  const limit = args[2] === undefined ? -1 : expectPyInt(args[2], 'replace()');
+  const pieces = from === '' ? ['', ...indexByCodePoint(self), ''] : self.split(from);
   const times = limit < 0 ? pieces.length - 1 : Math.min(limit, pieces.length - 1);
-  meter.size(self.length + times * Math.max(0, to.length - from.length), WEIGHT.character);
-  meter.size(pieces.length, WEIGHT.text);
+  meter.size(self.length + times * Math.max(0, to.length - from.length), MEMORY_WEIGHT.character);
+  meter.size(pieces.length, MEMORY_WEIGHT.text);
   if (times === pieces.length - 1) return pieces.join(to);
   return [...pieces.slice(0, times), pieces.slice(times).join(from)].join(to);
 }
@@ -130,14 +131,14 @@ function replace(self: string, args: (Value | undefined)[], meter: Meter): strin
 /** Returns the substring selected by `start` and `end`, or undefined if `start` is past the end. */
 function range(
   self: string,
-  start: Value | undefined,
-  end: Value | undefined,
+  start: PyValue | undefined,
+  end: PyValue | undefined,
 ): { text: string; from: number } | undefined {
-  const all = characters(self);
-  const clip = (given: Value | undefined, otherwise: number) => {
-    const value = plain(given ?? null);
+  const all = indexByCodePoint(self);
+  const clip = (given: PyValue | undefined, otherwise: number) => {
+    const value = toPlainValue(given ?? null);
     if (value === null) return otherwise;
-    const index = wholeOf(value, 'slice indices');
+    const index = expectPyInt(value, 'slice indices');
     return Math.max(0, index < 0 ? index + all.length : index);
   };
   const [from, to] = [clip(start, 0), Math.min(all.length, clip(end, all.length))];
@@ -148,15 +149,15 @@ function range(
 
 function begins(
   self: string,
-  args: (Value | undefined)[],
+  args: (PyValue | undefined)[],
   name: string,
   test: (text: string, part: string) => boolean,
 ): boolean {
   const part = range(self, args[1], args[2]);
-  const given = plain(args[0] ?? null);
+  const given = toPlainValue(args[0] ?? null);
   const all = given instanceof Tuple ? given.items : [given];
   return all.some((one) => {
-    const text = plain(one);
+    const text = toPlainValue(one);
     if (typeof text !== 'string') {
       throw typeError(`${name} first arg must be str or a tuple of str, not ${typeName(given)}`);
     }
@@ -164,34 +165,38 @@ function begins(
   });
 }
 
-function find(self: string, args: (Value | undefined)[], fromRight: boolean): number {
-  const part = textOf(args[0], 'the substring to find');
+function find(self: string, args: (PyValue | undefined)[], fromRight: boolean): number {
+  const part = expectPyString(args[0], 'the substring to find');
   const within = range(self, args[1], args[2]);
   if (!within) return -1;
   const at = fromRight ? within.text.lastIndexOf(part) : within.text.indexOf(part);
-  return at < 0 ? -1 : within.from + lengthOfText(within.text.slice(0, at));
+  return at < 0 ? -1 : within.from + codePointLength(within.text.slice(0, at));
 }
 
-function counted(self: string, args: (Value | undefined)[]): number {
-  const part = textOf(args[0], 'the substring to count');
+function counted(self: string, args: (PyValue | undefined)[]): number {
+  const part = expectPyString(args[0], 'the substring to count');
   const within = range(self, args[1], args[2]);
   if (!within) return 0;
-  return part === '' ? lengthOfText(within.text) + 1 : within.text.split(part).length - 1;
+  return part === '' ? codePointLength(within.text) + 1 : within.text.split(part).length - 1;
 }
 
-function padding(self: string, args: (Value | undefined)[], meter: Meter): { missing: number; fill: string } {
-  const width = wholeOf(args[0], 'width');
-  const fill = args[1] === undefined ? ' ' : textOf(args[1], 'The fill character');
-  if (lengthOfText(fill) !== 1) throw typeError('The fill character must be exactly one character long');
-  meter.size(Math.max(0, width), WEIGHT.character);
-  return { missing: Math.max(0, width - lengthOfText(self)), fill };
+function padding(
+  self: string,
+  args: (PyValue | undefined)[],
+  meter: EvaluationMeter,
+): { missing: number; fill: string } {
+  const width = expectPyInt(args[0], 'width');
+  const fill = args[1] === undefined ? ' ' : expectPyString(args[1], 'The fill character');
+  if (codePointLength(fill) !== 1) throw typeError('The fill character must be exactly one character long');
+  meter.size(Math.max(0, width), MEMORY_WEIGHT.character);
+  return { missing: Math.max(0, width - codePointLength(self)), fill };
 }
 
-function join(self: string, given: Value, meter: Meter): string {
-  const items = iterate(given, meter);
+function join(self: string, given: PyValue, meter: EvaluationMeter): string {
+  const items = collectIterable(given, meter);
   let length = 0;
   const parts = items.map((item, index) => {
-    const part = plain(item, self);
+    const part = toPlainValue(item, self);
     if (typeof part !== 'string') {
       throw typeError(`sequence item ${index}: expected str instance, ${typeName(item)} found`);
     }
@@ -199,7 +204,7 @@ function join(self: string, given: Value, meter: Meter): string {
     meter.fits(length);
     return part;
   });
-  meter.size(length, WEIGHT.character);
+  meter.size(length, MEMORY_WEIGHT.character);
   return parts.join(self);
 }
 
@@ -233,8 +238,8 @@ method('split', 'sep? maxsplit?', (self, [by, most], meter) => split(self, by, m
 method('rsplit', 'sep? maxsplit?', (self, [by, most], meter) => split(self, by, most, true, meter));
 method('splitlines', 'keepends?', (self, [keep], meter) => {
   const lines = splitLines(self);
-  meter.size(lines.length, WEIGHT.text);
-  return truth(keep ?? false) ? lines : lines.map((line) => line.replace(LINE_END_LAST, ''));
+  meter.size(lines.length, MEMORY_WEIGHT.text);
+  return isTruthy(keep ?? false) ? lines : lines.map((line) => line.replace(LINE_END_LAST, ''));
 });
 method('partition', 'sep', (self, [separator]) => partition(self, separator, false));
 method('rpartition', 'sep', (self, [separator]) => partition(self, separator, true));
@@ -247,11 +252,11 @@ method('endswith', 'suffix start? end?', (self, args) =>
   begins(self, args, 'endswith', (text, part) => text.endsWith(part)),
 );
 method('removeprefix', 'prefix', (self, [given]) => {
-  const part = textOf(given, 'removeprefix() argument');
+  const part = expectPyString(given, 'removeprefix() argument');
   return self.startsWith(part) ? self.slice(part.length) : self;
 });
 method('removesuffix', 'suffix', (self, [given]) => {
-  const part = textOf(given, 'removesuffix() argument');
+  const part = expectPyString(given, 'removesuffix() argument');
   return part !== '' && self.endsWith(part) ? self.slice(0, -part.length) : self;
 });
 method('find', 'sub start? end?', (self, args) => find(self, args, false));
@@ -296,13 +301,13 @@ method('rjust', 'width fillchar?', (self, args, meter) => {
 });
 method('center', 'width fillchar?', (self, args, meter) => {
   const { missing, fill } = padding(self, args, meter);
-  const width = wholeOf(args[0], 'width');
+  const width = expectPyInt(args[0], 'width');
   const before = Math.floor(missing / 2) + (missing & width & 1);
   return fill.repeat(before) + self + fill.repeat(missing - before);
 });
 method('expandtabs', 'tabsize?', (self, [given], meter) => {
-  const size = given === undefined ? 8 : wholeOf(given, 'tabsize');
-  meter.size(self.length + (self.split('\t').length - 1) * Math.max(0, size), WEIGHT.character);
+  const size = given === undefined ? 8 : expectPyInt(given, 'tabsize');
+  meter.size(self.length + (self.split('\t').length - 1) * Math.max(0, size), MEMORY_WEIGHT.character);
   let column = 0;
   return Array.from(self, (char) => {
     if (char === '\n' || char === '\r') column = 0;
@@ -326,8 +331,8 @@ method('translate', 'table', (self, [given], meter) => {
         : found === null
           ? ''
           : typeof found === 'number'
-            ? characterOf(found, 'translate()')
-            : textOf(found, 'translation');
+            ? charFromCodePoint(found, 'translate()')
+            : expectPyString(found, 'translation');
     length += out.length;
     meter.fits(length);
     return out;
@@ -338,7 +343,7 @@ method('encode', 'encoding? errors?', (self) => self);
 method('decode', 'encoding? errors?', (self) => self);
 method('format_map', 'mapping', (self, [given], meter) => {
   if (!(given instanceof Dict)) throw typeError('format_map() needs a dictionary');
-  const named = new Map([...given.entries.values()].map(([key, value]) => [String(plain(key)), value]));
+  const named = new Map([...given.entries.values()].map(([key, value]) => [String(toPlainValue(key)), value]));
   return formatBraces(self, [], named, lookupOf(meter), meter);
 });
 table.set('format', (self, { positional, named }, meter) => {
@@ -346,21 +351,21 @@ table.set('format', (self, { positional, named }, meter) => {
   return formatBraces(self, positional, named, lookupOf(meter), meter);
 });
 
-function lookupOf(meter: Meter) {
+function lookupOf(meter: EvaluationMeter) {
   return {
-    attribute: (value: Value, name: string) => {
+    attribute: (value: PyValue, name: string) => {
       const found = meter.attribute(value, name);
       if (found === undefined) throw attributeError(`'${typeName(value)}' object has no attribute '${name}'`);
       return found;
     },
-    item: (value: Value, key: Value) => itemOf(value, key, meter),
+    item: (value: PyValue, key: PyValue) => getSubscript(value, key, meter),
   };
 }
 
-export const STRING_METHODS = table as unknown as Methods<never>;
+export const STRING_METHODS = table as unknown as PyMethodTable<never>;
 
 /** Implements `str.maketrans`. */
-export function makeTranslation(args: readonly Value[]): Value {
+export function createTranslationTable(args: readonly PyValue[]): PyValue {
   const [first = null, second, third] = args;
   const table = new Dict();
   const code = (char: string) => char.codePointAt(0) ?? 0;
@@ -369,19 +374,22 @@ export function makeTranslation(args: readonly Value[]): Value {
     for (const [key, value] of first.entries.values()) table.set(typeof key === 'string' ? code(key) : key, value);
     return table;
   }
-  const [from, to] = [Array.from(textOf(first, 'maketrans()')), Array.from(textOf(second, 'maketrans()'))];
+  const [from, to] = [
+    Array.from(expectPyString(first, 'maketrans()')),
+    Array.from(expectPyString(second, 'maketrans()')),
+  ];
   if (from.length !== to.length) throw valueError('the first two maketrans arguments must have equal length');
   for (const [index, char] of from.entries()) table.set(code(char), code(to[index] ?? ''));
-  for (const char of third === undefined ? '' : textOf(third, 'maketrans()')) table.set(code(char), null);
+  for (const char of third === undefined ? '' : expectPyString(third, 'maketrans()')) table.set(code(char), null);
   return table;
 }
 
 /** Implements `len()`. Raises TypeError for values without a length. */
-export function lengthOf(given: Value, meter: Meter): number {
+export function pyLen(given: PyValue, meter: EvaluationMeter): number {
   const value = given instanceof TemplateObject ? (given.iterate() ?? given.plain('')) : given;
   if (typeof value === 'string') {
-    chargeText(value.length, meter);
-    return lengthOfText(value);
+    chargeStringSteps(value.length, meter);
+    return codePointLength(value);
   }
   if (Array.isArray(value)) return value.length;
   if (value instanceof Dict) return value.size;

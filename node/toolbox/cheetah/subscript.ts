@@ -1,27 +1,27 @@
 /** Python subscripting: reads, assigns and deletes `value[index]`, and reads `value[start:stop:step]`. */
-import { chargeKey } from './compare.js';
+import { chargeKeySteps } from './compare.js';
 import { indexError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { characters } from './text.js';
+import { indexByCodePoint } from './text.js';
 import {
   Callable,
-  chargeText,
+  chargeStringSteps,
   Dict,
+  type EvaluationMeter,
   isSequence,
-  itemsOf,
-  type Meter,
-  plain,
+  MEMORY_WEIGHT,
+  type PyValue,
   Range,
+  sequenceItems,
   TemplateObject,
   Tuple,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
-export function itemOf(object: Value, key: Value, meter: Meter): Value {
+export function getSubscript(object: PyValue, key: PyValue, meter: EvaluationMeter): PyValue {
   if (object instanceof Dict) {
-    chargeKey(key, meter);
+    chargeKeySteps(key, meter);
     const found = object.get(key);
     if (found !== undefined) return found;
     if (object.missing) {
@@ -36,23 +36,23 @@ export function itemOf(object: Value, key: Value, meter: Meter): Value {
     if (found !== undefined) return found;
     const inner = object.iterate() ?? object.plain();
     if (inner instanceof TemplateObject) throw typeError(`'${typeName(object)}' object is not subscriptable`);
-    return itemOf(inner, key, meter);
+    return getSubscript(inner, key, meter);
   }
   if (typeof object === 'string') {
-    chargeText(object.length, meter);
-    const all = characters(object);
+    chargeStringSteps(object.length, meter);
+    const all = indexByCodePoint(object);
     return all[indexIn(all.length, key, 'string', typeName(object))] ?? '';
   }
   if (isSequence(object)) {
-    const items = itemsOf(object);
+    const items = sequenceItems(object);
     return items[indexIn(items.length, key, typeName(object), typeName(object))] ?? null;
   }
   if (object instanceof Range) return object.at(indexIn(object.length, key, 'range object', 'range'));
   throw typeError(`'${object instanceof Callable ? object.name : typeName(object)}' object is not subscriptable`);
 }
 
-function indexIn(length: number, given: Value, what: string, type: string): number {
-  const index = plain(given, 0);
+function indexIn(length: number, given: PyValue, what: string, type: string): number {
+  const index = toPlainValue(given, 0);
   const number = typeof index === 'boolean' ? Number(index) : index;
   if (typeof number === 'bigint') throw indexError(`cannot fit 'int' into an index-sized integer`);
   if (typeof number !== 'number') throw typeError(`${type} indices must be integers or slices, not ${typeName(index)}`);
@@ -62,9 +62,9 @@ function indexIn(length: number, given: Value, what: string, type: string): numb
 }
 
 /** Resolves slice bounds to a start index, a count and a step. */
-function resolveSlice(length: number, bounds: readonly Value[]): { start: number; count: number; step: number } {
-  const read = (given: Value | undefined): number | undefined => {
-    const value = plain(given ?? null, 0);
+function resolveSlice(length: number, bounds: readonly PyValue[]): { start: number; count: number; step: number } {
+  const read = (given: PyValue | undefined): number | undefined => {
+    const value = toPlainValue(given ?? null, 0);
     if (value === null) return undefined;
     if (typeof value === 'boolean') return Number(value);
     if (typeof value === 'bigint') return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
@@ -82,7 +82,7 @@ function resolveSlice(length: number, bounds: readonly Value[]): { start: number
   return { start, count: Math.max(0, Math.ceil((stop - start) / step)), step };
 }
 
-export function sliceOf(given: Value, bounds: readonly Value[], meter: Meter): Value {
+export function getPySlice(given: PyValue, bounds: readonly PyValue[], meter: EvaluationMeter): PyValue {
   const object = given instanceof TemplateObject ? (given.iterate() ?? given.plain()) : given;
   if (object instanceof Range) {
     const { start, count, step } = resolveSlice(object.length, bounds);
@@ -92,20 +92,20 @@ export function sliceOf(given: Value, bounds: readonly Value[], meter: Meter): V
     if (object instanceof Dict) throw typeError("unhashable type: 'slice'");
     throw typeError(`'${typeName(object)}' object is not subscriptable`);
   }
-  if (typeof object === 'string') chargeText(object.length, meter);
-  const all = typeof object === 'string' ? characters(object) : itemsOf(object);
+  if (typeof object === 'string') chargeStringSteps(object.length, meter);
+  const all = typeof object === 'string' ? indexByCodePoint(object) : sequenceItems(object);
   const { start, count, step } = resolveSlice(all.length, bounds);
-  meter.size(count, typeof object === 'string' ? WEIGHT.character : 1);
+  meter.size(count, typeof object === 'string' ? MEMORY_WEIGHT.character : 1);
   if (typeof all === 'string' && step === 1) return all.slice(start, start + count);
-  const picked: Value[] = [];
+  const picked: PyValue[] = [];
   for (let i = 0; i < count; i++) picked.push(all[start + i * step] ?? null);
   if (typeof object === 'string') return picked.join('');
   return Array.isArray(object) ? picked : new Tuple(picked);
 }
 
-export function storeItem(object: Value, key: Value, value: Value, meter: Meter): void {
+export function storeItem(object: PyValue, key: PyValue, value: PyValue, meter: EvaluationMeter): void {
   if (object instanceof Dict) {
-    chargeKey(key, meter);
+    chargeKeySteps(key, meter);
     meter.fits(object.size + 1);
     object.set(key, value);
   } else if (Array.isArray(object)) {
@@ -113,7 +113,7 @@ export function storeItem(object: Value, key: Value, value: Value, meter: Meter)
   } else throw typeError(`'${typeName(object)}' object does not support item assignment`);
 }
 
-export function deleteItem(object: Value, key: Value, meter: Meter): void {
+export function deleteItem(object: PyValue, key: PyValue, meter: EvaluationMeter): void {
   meter.step(Array.isArray(object) ? 1 + Math.floor(object.length / 100) : 1);
   if (object instanceof Dict) {
     if (!object.delete(key)) throw keyError(key);

@@ -1,8 +1,8 @@
 /** The syntax tree types. `at` is a node's source offset, for error messages. */
-import type { Value } from './values.js';
+import type { PyValue } from './values.js';
 
 export type BinaryOperator = '+' | '-' | '*' | '/' | '//' | '%' | '**' | '<<' | '>>' | '&' | '|' | '^';
-export type Comparison = '==' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'not in' | 'is' | 'is not';
+export type ComparisonOperator = '==' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'not in' | 'is' | 'is not';
 
 export interface Argument {
   value: Expression;
@@ -13,7 +13,7 @@ export interface Argument {
 }
 
 export type Expression = { at: number } & (
-  | { kind: 'literal'; value: Value }
+  | { kind: 'literal'; value: PyValue }
   /** A variable. `search`: resolved like Cheetah's `$name`. `auto`: a function is called even without `(`. */
   | { kind: 'name'; name: string; search: boolean; auto: boolean }
   /** An attribute access. If `mapped`, dictionary keys take precedence over attributes. */
@@ -30,7 +30,7 @@ export type Expression = { at: number } & (
       of: 'list' | 'set' | 'dict' | 'generator';
       item: Expression;
       value?: Expression;
-      clauses: Clause[];
+      clauses: ComprehensionClause[];
     }
   | { kind: 'lambda'; parameters: Parameter[]; body: Expression }
   | { kind: 'sign'; operator: '-' | '+' | '~'; operand: Expression }
@@ -42,7 +42,7 @@ export type Expression = { at: number } & (
       first: Expression;
       rest: { operator: BinaryOperator; right: Expression; at: number }[];
     }
-  | { kind: 'compare'; first: Expression; rest: { operator: Comparison; right: Expression }[] }
+  | { kind: 'compare'; first: Expression; rest: { operator: ComparisonOperator; right: Expression }[] }
   | { kind: 'and' | 'or'; items: Expression[] }
   | { kind: 'if'; test: Expression; then: Expression; otherwise: Expression }
   | { kind: 'format'; parts: (string | FormatField)[] }
@@ -63,21 +63,21 @@ export interface Parameter {
 }
 
 /** `for target in source if tests…` of a comprehension. */
-export interface Clause {
-  target: Target;
+export interface ComprehensionClause {
+  target: AssignmentTarget;
   source: Expression;
   tests: Expression[];
 }
 
-export type Target = { at: number } & (
+export type AssignmentTarget = { at: number } & (
   | { kind: 'name'; name: string }
-  | { kind: 'unpack'; targets: Target[] }
-  | { kind: 'star'; target: Target }
+  | { kind: 'unpack'; targets: AssignmentTarget[] }
+  | { kind: 'star'; target: AssignmentTarget }
   | { kind: 'item'; object: Expression; index: Expression }
   | { kind: 'attribute'; object: Expression; name: string }
 );
 
-export interface Handler {
+export interface ExceptClause {
   /** The exception classes to catch. Undefined catches all. */
   type: Expression | undefined;
   name: string | undefined;
@@ -93,21 +93,21 @@ export type TemplateNode = { at: number } & (
   | { kind: 'include'; value: Expression }
   | { kind: 'silent'; value: Expression }
   | { kind: 'if'; branches: { test: Expression; body: TemplateNode[] }[]; otherwise: TemplateNode[] }
-  | { kind: 'for'; target: Target; source: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
+  | { kind: 'for'; target: AssignmentTarget; source: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
   | { kind: 'repeat'; times: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
   | { kind: 'while'; test: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
-  | { kind: 'set'; target: Target; operator: BinaryOperator | undefined; value: Expression; global: boolean }
-  | { kind: 'delete'; targets: Target[] }
-  | { kind: 'try'; body: TemplateNode[]; handlers: Handler[]; otherwise: TemplateNode[]; last: TemplateNode[] }
+  | { kind: 'set'; target: AssignmentTarget; operator: BinaryOperator | undefined; value: Expression; global: boolean }
+  | { kind: 'delete'; targets: AssignmentTarget[] }
+  | { kind: 'try'; body: TemplateNode[]; handlers: ExceptClause[]; otherwise: TemplateNode[]; last: TemplateNode[] }
   | { kind: 'raise'; value: Expression | undefined; message: Expression | undefined }
   | { kind: 'assert'; test: Expression; message: Expression | undefined }
   | { kind: 'return'; value: Expression | undefined }
   /** A nested `#def`: a closure that writes to the enclosing function's output. */
-  | { kind: 'def'; definition: Definition }
+  | { kind: 'def'; definition: FunctionDefinition }
   | { kind: 'break' | 'continue' | 'stop' | 'pass' }
 );
 
-export interface Definition {
+export interface FunctionDefinition {
   name: string;
   parameters: Parameter[];
   body: TemplateNode[];
@@ -123,8 +123,8 @@ export interface Import {
 }
 
 /** A parsed template, with its imports and top-level `#def` functions hoisted out of the body. */
-export interface Program {
+export interface ParsedTemplate {
   body: TemplateNode[];
-  definitions: Definition[];
+  definitions: FunctionDefinition[];
   imports: Import[];
 }

@@ -1,7 +1,7 @@
 /**
  * This folder is a sandboxed interpreter for the Cheetah templates in Galaxy wrappers. This file and values.ts are its
  * public interface. Compiling rejects unsupported constructs with their location; rendering can only reach the
- * variables passed in. Differences from Cheetah are in docs/CHEETAH.md.
+ * variables passed in. Differences from Cheetah are in docs/reference/cheetah.md.
  * The real Cheetah is not used, because it compiles templates to Python with full access to the process.
  */
 
@@ -9,26 +9,33 @@ import { isBuiltin } from './builtins.js';
 import { ExpressionCompiler } from './compile-expression.js';
 import { StatementCompiler } from './compile-statement.js';
 import { ParseContext } from './context.js';
-import { Fault, located, type Place, syntaxFault, typeError, unsupported } from './errors.js';
+import {
+  InterpreterError,
+  type TemplateLocation,
+  templateSyntaxError,
+  typeError,
+  unsupportedConstructError,
+  withTemplateLocation,
+} from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { Lexer } from './lexer.js';
-import { type Limits, Machine, type Names, type SharedSteps } from './machine.js';
-import { imported } from './modules.js';
+import { type InterpreterLimits, InterpreterState, type SharedStepBudget, type TemplateVariables } from './machine.js';
+import { resolveTemplateImport } from './modules.js';
 import { TemplateParser } from './parser.js';
-import type { Scratch } from './scratch.js';
-import { readPython } from './statement.js';
+import type { TemplateScratchSpace } from './scratch.js';
+import { parsePythonBlock } from './statement.js';
 import type { Expression } from './syntax.js';
-import { type Arguments, Callable, type FileFacts, typeName, type Value } from './values.js';
+import { type CallArguments, Callable, type PyValue, type TemplateFileAccess, typeName } from './values.js';
 
-export type { Place, TemplateFault } from './errors.js';
+export type { TemplateErrorKind, TemplateLocation } from './errors.js';
 export { TemplateError } from './errors.js';
-export type { Limits, Names } from './machine.js';
-export { Scratch } from './scratch.js';
+export type { InterpreterLimits, TemplateVariables } from './machine.js';
+export { TemplateScratchSpace } from './scratch.js';
 export { str } from './text.js';
-export type { FileFacts } from './values.js';
+export type { TemplateFileAccess } from './values.js';
 export { isBuiltin };
 
-export const DEFAULT_LIMITS: Limits = {
+export const DEFAULT_LIMITS: InterpreterLimits = {
   stepsMax: 2_000_000,
   outputCharsMax: 2 * 1024 * 1024,
   valueUnitsMax: 1024 * 1024,
@@ -42,15 +49,15 @@ export interface CompileOptions {
 }
 
 /** Options for rendering a template. Omitted limits have their default values. */
-export interface RenderOptions extends Partial<Limits> {
+export interface RenderOptions extends Partial<InterpreterLimits> {
   /** Answers file queries such as `os.path.exists`. */
-  files?: FileFacts;
+  files?: TemplateFileAccess;
   /** Random numbers and temporary files, shared by all templates of a job. */
-  scratch?: Scratch;
+  scratch?: TemplateScratchSpace;
   /** The only texts that `#include source=` accepts. */
   includes?: readonly string[];
   /** A step budget shared by several renderings. It applies in addition to `stepsMax`. */
-  effort?: SharedSteps | undefined;
+  effort?: SharedStepBudget | undefined;
 }
 
 export interface Template {
@@ -58,7 +65,7 @@ export interface Template {
    * Renders the template with the given variables.
    * @throws `TemplateError`
    */
-  render(names: Names, options?: RenderOptions): string;
+  render(names: TemplateVariables, options?: RenderOptions): string;
 }
 
 export interface CompiledExpression {
@@ -66,16 +73,16 @@ export interface CompiledExpression {
    * Evaluates the expression with the given variables.
    * @throws `TemplateError`
    */
-  evaluate(names: Names, options?: RenderOptions): Value;
+  evaluate(names: TemplateVariables, options?: RenderOptions): PyValue;
 }
 
 /**
  * Compiles a Cheetah template.
  * @throws `TemplateError`
  */
-export function compileTemplate(source: string, place: Place, options: CompileOptions = {}): Template {
+export function compileTemplate(source: string, place: TemplateLocation, options: CompileOptions = {}): Template {
   const python = options.python ?? 3;
-  const run = located(
+  const run = withTemplateLocation(
     source,
     place,
     () => 0,
@@ -83,8 +90,8 @@ export function compileTemplate(source: string, place: Place, options: CompileOp
   );
   return {
     render: (names, given = {}) => {
-      const machine = new Machine(names, { ...given, limits: limitsOf(given), python, bareNames: false });
-      return located(
+      const machine = new InterpreterState(names, { ...given, limits: limitsOf(given), python, bareNames: false });
+      return withTemplateLocation(
         source,
         place,
         () => machine.at,
@@ -94,12 +101,12 @@ export function compileTemplate(source: string, place: Place, options: CompileOp
   };
 }
 
-function compileProgram(source: string, python: 2 | 3): (machine: Machine) => string {
+function compileProgram(source: string, python: 2 | 3): (machine: InterpreterState) => string {
   const context = new ParseContext(python);
   const program = new TemplateParser(source, context).parse();
   // Skip unused imports, so that importing an unsupported module without using it is not an error.
   const read = program.imports.filter(({ name }) => context.uses(name));
-  const modules = new Map(read.map((one): [string, Value] => [one.name, imported(one)]));
+  const modules = new Map(read.map((one): [string, PyValue] => [one.name, resolveTemplateImport(one)]));
   const statements = new StatementCompiler(new ExpressionCompiler(python, modules), include);
   const main = statements.body(program.body);
   const functions = program.definitions.map((one) => ({ name: one.name, make: statements.method(one) }));
@@ -120,9 +127,10 @@ function compileProgram(source: string, python: 2 | 3): (machine: Machine) => st
 }
 
 /** Renders an included template, sharing the limits and `#set global` variables. Errors point to the `#include`. */
-function include(source: string, machine: Machine): string {
+function include(source: string, machine: InterpreterState): string {
   // A user's text must never run as a template, which could ask for unsanitized values.
-  if (!machine.includes.includes(source)) throw unsupported('#include of a text that is not a <template> macro');
+  if (!machine.includes.includes(source))
+    throw unsupportedConstructError('#include of a text that is not a <template> macro');
   const { at, functions, modules } = machine;
   machine.step(1 + source.length);
   machine.enter();
@@ -131,7 +139,7 @@ function include(source: string, machine: Machine): string {
   try {
     return compileProgram(source, machine.python)(machine);
   } catch (error) {
-    if (error instanceof Fault) error.offset = at;
+    if (error instanceof InterpreterError) error.offset = at;
     throw error;
   } finally {
     machine.functions = functions;
@@ -144,9 +152,13 @@ function include(source: string, machine: Machine): string {
  * Compiles a Python expression whose variables need no `$`, such as an output filter.
  * @throws `TemplateError`
  */
-export function compileExpression(source: string, place: Place, options: CompileOptions = {}): CompiledExpression {
+export function compileExpression(
+  source: string,
+  place: TemplateLocation,
+  options: CompileOptions = {},
+): CompiledExpression {
   const python = options.python ?? 3;
-  const run = located(
+  const run = withTemplateLocation(
     source,
     place,
     () => 0,
@@ -155,8 +167,15 @@ export function compileExpression(source: string, place: Place, options: Compile
   return {
     evaluate: (names, given = {}) => {
       const { files, scratch, effort } = given;
-      const machine = new Machine(names, { limits: limitsOf(given), python, files, scratch, effort, bareNames: true });
-      return located(
+      const machine = new InterpreterState(names, {
+        limits: limitsOf(given),
+        python,
+        files,
+        scratch,
+        effort,
+        bareNames: true,
+      });
+      return withTemplateLocation(
         source,
         place,
         () => machine.at,
@@ -171,32 +190,39 @@ export interface CompiledModule {
    * Runs the module and then calls one of its functions.
    * @throws `TemplateError`
    */
-  call(name: string, args: Arguments, options?: RenderOptions): Value;
+  call(name: string, args: CallArguments, options?: RenderOptions): PyValue;
 }
 
 /**
  * Compiles a Python module. `provided` supplies the names that it imports from unsupported modules.
  * @throws `TemplateError`
  */
-export function compileModule(source: string, place: Place, provided: Names): CompiledModule {
-  const { main, modules } = located(
+export function compileModule(source: string, place: TemplateLocation, provided: TemplateVariables): CompiledModule {
+  const { main, modules } = withTemplateLocation(
     source,
     place,
     () => 0,
     () => {
       const context = new ParseContext(3);
-      const { imports, nodes } = readPython(source, { from: 0, to: source.length }, context);
+      const { imports, nodes } = parsePythonBlock(source, { from: 0, to: source.length }, context);
       context.finish();
       const used = imports.filter(({ name }) => context.uses(name));
-      const found = new Map(used.map((one) => [one.name, provided.get(one.member ?? '') ?? imported(one)]));
+      const found = new Map(
+        used.map((one) => [one.name, provided.get(one.member ?? '') ?? resolveTemplateImport(one)]),
+      );
       return { main: new StatementCompiler(new ExpressionCompiler(3, found)).body(nodes), modules: found };
     },
   );
   return {
     call: (name, args, given = {}) => {
-      const names = new Map<string, Value>([...modules, ['__name__', 'code']]);
-      const machine = new Machine(names, { limits: limitsOf(given), python: 3, effort: given.effort, bareNames: true });
-      return located(
+      const names = new Map<string, PyValue>([...modules, ['__name__', 'code']]);
+      const machine = new InterpreterState(names, {
+        limits: limitsOf(given),
+        python: 3,
+        effort: given.effort,
+        bareNames: true,
+      });
+      return withTemplateLocation(
         source,
         place,
         () => machine.at,
@@ -214,7 +240,7 @@ export function compileModule(source: string, place: Place, provided: Names): Co
 
 /**
  * Parses a single Python expression.
- * @throws `Fault`, which has no file or line
+ * @throws `InterpreterError`, which has no file or line
  */
 export function parseExpression(source: string, python: 2 | 3): Expression {
   const lexer = new Lexer(source, 0, source.length, python);
@@ -222,12 +248,18 @@ export function parseExpression(source: string, python: 2 | 3): Expression {
   lexer.enter();
   const parsed = new ExpressionParser(lexer, context).parse();
   const rest = lexer.peek();
-  if (rest.kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, rest.start);
+  if (rest.kind !== 'end') throw templateSyntaxError(`unexpected ${lexer.found()}`, rest.start);
   context.finish();
   return parsed;
 }
 
-function limitsOf({ stepsMax, outputCharsMax, valueUnitsMax, builtUnitsMax, callDepthMax }: RenderOptions): Limits {
+function limitsOf({
+  stepsMax,
+  outputCharsMax,
+  valueUnitsMax,
+  builtUnitsMax,
+  callDepthMax,
+}: RenderOptions): InterpreterLimits {
   return {
     stepsMax: stepsMax ?? DEFAULT_LIMITS.stepsMax,
     outputCharsMax: outputCharsMax ?? DEFAULT_LIMITS.outputCharsMax,

@@ -1,18 +1,18 @@
 /** Converts Python values to text: `str()`, `repr()` and placeholder output. */
-import { floatText } from './decimal.js';
-import { limitFault, valueError } from './errors.js';
+import { formatPythonFloat } from './decimal.js';
+import { interpreterLimitError, valueError } from './errors.js';
 import {
   Callable,
   Dict,
   DictView,
   Float,
-  identity,
+  getObjectId,
   PyIterator,
   PySet,
+  type PyValue,
   Range,
   TemplateObject,
   Tuple,
-  type Value,
 } from './values.js';
 
 const DEPTH_MAX = 100;
@@ -20,41 +20,41 @@ const DEPTH_MAX = 100;
 const CHARS_MAX = 4 * 1024 * 1024;
 
 /** Implements Python's `str(value)`. */
-export function str(value: Value, python: 2 | 3 = 3): string {
+export function str(value: PyValue, python: 2 | 3 = 3): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return String(value);
   if (value instanceof TemplateObject) return value.text();
-  if (value instanceof Float) return floatText(value.value, python === 2);
+  if (value instanceof Float) return formatPythonFloat(value.value, python === 2);
   return repr(value);
 }
 
 /** Returns the text that a placeholder writes for a value. None gives an empty string. */
-export function printed(value: Value, python: 2 | 3): string {
+export function toPlaceholderText(value: PyValue, python: 2 | 3): string {
   if (typeof value === 'string') return value;
   return value === null ? '' : str(value, python);
 }
 
-export function repr(value: Value): string {
+export function repr(value: PyValue): string {
   return new Writer().write(value, 0);
 }
 
 class Writer {
   private chars = 0;
-  private readonly open: Value[] = [];
+  private readonly open: PyValue[] = [];
 
-  write(value: Value, depth: number): string {
+  write(value: PyValue, depth: number): string {
     const text = this.one(value, depth);
     this.chars += text.length;
-    if (this.chars > CHARS_MAX) throw limitFault(`a value of more than ${CHARS_MAX} characters`);
+    if (this.chars > CHARS_MAX) throw interpreterLimitError(`a value of more than ${CHARS_MAX} characters`);
     return text;
   }
 
-  private one(value: Value, depth: number): string {
+  private one(value: PyValue, depth: number): string {
     if (value === null) return 'None';
-    if (typeof value === 'string') return quote(value);
+    if (typeof value === 'string') return quotePythonString(value);
     if (typeof value === 'boolean') return value ? 'True' : 'False';
     if (typeof value === 'number' || typeof value === 'bigint') return String(value);
-    if (value instanceof Float) return floatText(value.value);
+    if (value instanceof Float) return formatPythonFloat(value.value);
     if (value instanceof Range) {
       const step = value.step === 1 ? '' : `, ${value.step}`;
       return `range(${value.start}, ${value.stop}${step})`;
@@ -63,17 +63,17 @@ class Writer {
     if (value instanceof Callable) {
       return value.isType ? `<class '${value.name}'>` : `<function ${value.name} at 0x${address(value)}>`;
     }
-    if (value instanceof TemplateObject) return value.repr() ?? quote(value.text());
+    if (value instanceof TemplateObject) return value.repr() ?? quotePythonString(value.text());
     if (this.open.includes(value)) return value instanceof Dict ? '{...}' : Array.isArray(value) ? '[...]' : '(...)';
-    if (depth > DEPTH_MAX) throw limitFault(`a value nested more than ${DEPTH_MAX} levels deep`);
+    if (depth > DEPTH_MAX) throw interpreterLimitError(`a value nested more than ${DEPTH_MAX} levels deep`);
     this.open.push(value);
     const text = this.container(value, depth + 1);
     this.open.pop();
     return text;
   }
 
-  private container(value: Value[] | Tuple | Dict | PySet | DictView, depth: number): string {
-    const list = (items: Iterable<Value>) => Array.from(items, (item) => this.write(item, depth)).join(', ');
+  private container(value: PyValue[] | Tuple | Dict | PySet | DictView, depth: number): string {
+    const list = (items: Iterable<PyValue>) => Array.from(items, (item) => this.write(item, depth)).join(', ');
     if (Array.isArray(value)) return `[${list(value)}]`;
     if (value instanceof Tuple) return value.items.length === 1 ? `(${list(value.items)},)` : `(${list(value.items)})`;
     if (value instanceof DictView) return `dict_${value.kind}([${list(value.list())}])`;
@@ -94,10 +94,10 @@ class Writer {
 
 /** Returns a unique fake address for an object's `repr`, without revealing real memory addresses. */
 function address(value: object): string {
-  return identity(value).toString(16).padStart(12, '0');
+  return getObjectId(value).toString(16).padStart(12, '0');
 }
 
-export function quote(text: string): string {
+export function quotePythonString(text: string): string {
   const mark = text.includes("'") && !text.includes('"') ? '"' : "'";
   if (/^[ -&(-[\]-~]*$/.test(text)) return mark + text + mark;
   let out = mark;
@@ -120,17 +120,17 @@ function escaped(code: number): string {
 }
 
 /** Returns a string in a form indexable by code point: unchanged if it has no surrogates, otherwise as an array. */
-export function characters(text: string): readonly string[] | string {
+export function indexByCodePoint(text: string): readonly string[] | string {
   return /[\ud800-\udfff]/.test(text) ? Array.from(text) : text;
 }
 
 /** Returns a string's length in code points. */
-export function lengthOfText(text: string): number {
-  return characters(text).length;
+export function codePointLength(text: string): number {
+  return indexByCodePoint(text).length;
 }
 
 /** Converts a code point to a string. Raises ValueError if it is out of range. */
-export function characterOf(code: number, what: string): string {
+export function charFromCodePoint(code: number, what: string): string {
   if (!Number.isInteger(code) || code < 0 || code > 0x10ffff) throw valueError(`${what} arg not in range(0x110000)`);
   return String.fromCodePoint(code);
 }

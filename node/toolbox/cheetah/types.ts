@@ -1,46 +1,46 @@
 /** Python's built-in types as callable constructors, and `isinstance()`. */
 
-import { DICT_METHODS, update } from './dict-methods.js';
-import { typeError, unsupported, valueError } from './errors.js';
-import { derives, EXCEPTIONS } from './exceptions.js';
-import { type Methods, take, wholeOf } from './functions.js';
-import { iterate } from './iterate.js';
+import { DICT_METHODS, updateDict } from './dict-methods.js';
+import { typeError, unsupportedConstructError, valueError } from './errors.js';
+import { EXCEPTIONS, isExceptionSubclass } from './exceptions.js';
+import { expectPyInt, type PyMethodTable, unpackArguments } from './functions.js';
+import { collectIterable } from './iterate.js';
 import { LIST_METHODS } from './list-methods.js';
 import { unboundMethod } from './methods.js';
 import { NUMBER_METHODS } from './number-methods.js';
-import { integer, parseFloatText, parseInteger } from './numbers.js';
+import { normalizePyInt, parseFloatText, parseInteger } from './numbers.js';
 import { SET_METHODS } from './set-methods.js';
-import { makeTranslation, STRING_METHODS } from './string-methods.js';
-import { quote, str } from './text.js';
+import { createTranslationTable, STRING_METHODS } from './string-methods.js';
+import { quotePythonString, str } from './text.js';
 import {
-  type Arguments,
+  type CallArguments,
   Callable,
   Dict,
+  type EvaluationMeter,
   Float,
   isSequence,
-  itemsOf,
-  type Meter,
-  numeric,
+  isTruthy,
+  MEMORY_WEIGHT,
   PySet,
-  plain,
+  type PyValue,
   Range,
+  sequenceItems,
   TemplateObject,
   Tuple,
-  truth,
+  toJsNumber,
+  toPlainValue,
   typeName,
-  type Value,
-  WEIGHT,
 } from './values.js';
 
-const NO_METHODS: Methods<never> = new Map();
+const NO_METHODS: PyMethodTable<never> = new Map();
 
 function type(
   name: string,
-  make: (args: Arguments, meter: Meter) => Value,
-  methods: Methods<never> = NO_METHODS,
-  more: (name: string) => Value | undefined = () => undefined,
+  make: (args: CallArguments, meter: EvaluationMeter) => PyValue,
+  methods: PyMethodTable<never> = NO_METHODS,
+  more: (name: string) => PyValue | undefined = () => undefined,
 ): Callable {
-  const counted = (args: Arguments, meter: Meter) => {
+  const counted = (args: CallArguments, meter: EvaluationMeter) => {
     meter.step();
     return make(args, meter);
   };
@@ -50,112 +50,114 @@ function type(
 /** Defines a container type that is constructed from an iterable. */
 function collection(
   name: string,
-  make: (items: readonly Value[], meter: Meter) => Value,
-  methods: Methods<never> = NO_METHODS,
+  make: (items: readonly PyValue[], meter: EvaluationMeter) => PyValue,
+  methods: PyMethodTable<never> = NO_METHODS,
 ): Callable {
   return type(
     name,
     (args, meter) => {
-      const [items] = take(name, args, ['iterable'], 0);
-      return make(items === undefined ? [] : iterate(items, meter), meter);
+      const [items] = unpackArguments(name, args, ['iterable'], 0);
+      return make(items === undefined ? [] : collectIterable(items, meter), meter);
     },
     methods,
   );
 }
 
-function toInteger(args: Arguments): Value {
-  const [given = 0, radix] = take('int', args, ['x', 'base'], 0);
-  const value = plain(given, 0);
+function toInteger(args: CallArguments): PyValue {
+  const [given = 0, radix] = unpackArguments('int', args, ['x', 'base'], 0);
+  const value = toPlainValue(given, 0);
   if (radix === undefined) {
     if (value instanceof Float) {
       if (Number.isNaN(value.value)) throw valueError('cannot convert float NaN to integer');
       if (!Number.isFinite(value.value)) throw valueError('cannot convert float infinity to integer');
-      return integer(Math.trunc(value.value));
+      return normalizePyInt(Math.trunc(value.value));
     }
-    const number = numeric(value);
+    const number = toJsNumber(value);
     if (number !== undefined) return number;
   }
   if (typeof value !== 'string') {
     if (radix !== undefined) throw typeError("int() can't convert non-string with explicit base");
     throw typeError(`int() argument must be a string, a bytes-like object or a real number, not '${typeName(value)}'`);
   }
-  const base = radix === undefined ? 10 : wholeOf(radix, 'int()');
+  const base = radix === undefined ? 10 : expectPyInt(radix, 'int()');
   if (base !== 0 && (base < 2 || base > 36)) throw valueError('int() base must be >= 2 and <= 36, or 0');
   const found = parseInteger(value, base);
-  if (found === undefined) throw valueError(`invalid literal for int() with base ${base}: ${quote(value)}`);
+  if (found === undefined) throw valueError(`invalid literal for int() with base ${base}: ${quotePythonString(value)}`);
   return found;
 }
 
-function toFloat(args: Arguments): Value {
-  const [given = 0] = take('float', args, ['x'], 0);
-  const value = plain(given, new Float(0));
-  const number = numeric(value);
+function toFloat(args: CallArguments): PyValue {
+  const [given = 0] = unpackArguments('float', args, ['x'], 0);
+  const value = toPlainValue(given, new Float(0));
+  const number = toJsNumber(value);
   if (number !== undefined) return new Float(Number(number));
   if (typeof value !== 'string') {
     throw typeError(`float() argument must be a string or a real number, not '${typeName(value)}'`);
   }
   const found = parseFloatText(value);
-  if (!found) throw valueError(`could not convert string to float: ${quote(value)}`);
+  if (!found) throw valueError(`could not convert string to float: ${quotePythonString(value)}`);
   return found;
 }
 
-function rangeOf({ positional, named }: Arguments, meter: Meter): Value {
+function rangeOf({ positional, named }: CallArguments, meter: EvaluationMeter): PyValue {
   if (named.size > 0) throw typeError('range() takes no keyword arguments');
   if (positional.length < 1 || positional.length > 3) {
     throw typeError(`range expected 1 to 3 arguments, got ${positional.length}`);
   }
-  const [first = 0, second = 0, step = 1] = positional.map((one) => wholeOf(one, 'range()'));
+  const [first = 0, second = 0, step = 1] = positional.map((one) => expectPyInt(one, 'range()'));
   if (step === 0) throw valueError('range() arg 3 must not be zero');
   const range = positional.length === 1 ? new Range(0, first, 1) : new Range(first, second, step);
-  return meter.python === 2 ? [...iterate(range, meter)] : range;
+  return meter.python === 2 ? [...collectIterable(range, meter)] : range;
 }
 
-function dictOf(kind: Dict['kind']): (args: Arguments, meter: Meter) => Value {
+function dictOf(kind: Dict['kind']): (args: CallArguments, meter: EvaluationMeter) => PyValue {
   return (args, meter) => {
     const dict = new Dict();
     dict.kind = kind;
     if (kind === 'Counter') dict.missing = () => 0;
-    update(dict, args, meter);
+    updateDict(dict, args, meter);
     return dict;
   };
 }
 
-function setFrom(items: readonly Value[], meter: Meter, frozen: boolean): PySet {
-  meter.size(items.length, WEIGHT.entry);
+function setFrom(items: readonly PyValue[], meter: EvaluationMeter, frozen: boolean): PySet {
+  meter.size(items.length, MEMORY_WEIGHT.entry);
   return new PySet(items, frozen);
 }
 
-function fromKeys({ positional: [keys = null, value = null] }: Arguments, meter: Meter): Value {
-  const items = iterate(keys, meter);
-  meter.size(items.length, WEIGHT.entry);
-  return new Dict(items.map((key): [Value, Value] => [key, value]));
+function fromKeys({ positional: [keys = null, value = null] }: CallArguments, meter: EvaluationMeter): PyValue {
+  const items = collectIterable(keys, meter);
+  meter.size(items.length, MEMORY_WEIGHT.entry);
+  return new Dict(items.map((key): [PyValue, PyValue] => [key, value]));
 }
 
-export const STR = type(
+export const STR_TYPE = type(
   'str',
   (args, meter) => {
-    const [value, encoding] = take('str', args, ['object', 'encoding', 'errors'], 0);
-    if (encoding !== undefined && typeof plain(value ?? null) !== 'string')
+    const [value, encoding] = unpackArguments('str', args, ['object', 'encoding', 'errors'], 0);
+    if (encoding !== undefined && typeof toPlainValue(value ?? null) !== 'string')
       throw typeError('decoding str is not supported');
     if (value === undefined) return '';
     const text = str(value, meter.python);
-    meter.size(text.length, WEIGHT.character);
+    meter.size(text.length, MEMORY_WEIGHT.character);
     return text;
   },
   STRING_METHODS,
   (name) =>
-    name === 'maketrans' ? new Callable('maketrans', ({ positional }) => makeTranslation(positional)) : undefined,
+    name === 'maketrans'
+      ? new Callable('maketrans', ({ positional }) => createTranslationTable(positional))
+      : undefined,
 );
-export const INT = type('int', toInteger, NUMBER_METHODS);
-export const DICT = type('dict', dictOf('dict'), DICT_METHODS, (name) =>
+export const INT_TYPE = type('int', toInteger, NUMBER_METHODS);
+export const DICT_TYPE = type('dict', dictOf('dict'), DICT_METHODS, (name) =>
   name === 'fromkeys' ? new Callable('fromkeys', fromKeys) : undefined,
 );
-export const BASESTRING = type('basestring', () => {
+export const BASESTRING_TYPE = type('basestring', () => {
   throw typeError('The basestring type cannot be instantiated');
 });
-export const ORDERED_DICT = type('OrderedDict', dictOf('OrderedDict'), DICT_METHODS);
-export const COUNTER = type('Counter', dictOf('Counter'), DICT_METHODS);
-export const DEFAULT_DICT = type(
+export const ORDERED_DICT_TYPE = type('OrderedDict', dictOf('OrderedDict'), DICT_METHODS);
+export const COUNTER_TYPE = type('Counter', dictOf('Counter'), DICT_METHODS);
+export const DEFAULT_DICT_TYPE = type(
   'defaultdict',
   ({ positional: [factory = null, ...positional], named }, meter) => {
     const dict = new Dict();
@@ -164,22 +166,22 @@ export const DEFAULT_DICT = type(
       if (!(factory instanceof Callable)) throw typeError('first argument must be callable or None');
       dict.missing = (inner) => factory.call({ positional: [], named: new Map() }, inner);
     }
-    update(dict, { positional, named }, meter);
+    updateDict(dict, { positional, named }, meter);
     return dict;
   },
   DICT_METHODS,
 );
 
-export const TYPES: ReadonlyMap<string, Callable> = new Map(
+export const PYTHON_TYPES: ReadonlyMap<string, Callable> = new Map(
   [
-    STR,
-    INT,
-    DICT,
-    ORDERED_DICT,
-    COUNTER,
-    DEFAULT_DICT,
+    STR_TYPE,
+    INT_TYPE,
+    DICT_TYPE,
+    ORDERED_DICT_TYPE,
+    COUNTER_TYPE,
+    DEFAULT_DICT_TYPE,
     type('float', toFloat, NUMBER_METHODS),
-    type('bool', (args) => truth(take('bool', args, ['x'], 0)[0] ?? false), NUMBER_METHODS),
+    type('bool', (args) => isTruthy(unpackArguments('bool', args, ['x'], 0)[0] ?? false), NUMBER_METHODS),
     collection('list', (items) => [...items], LIST_METHODS),
     collection('tuple', (items) => new Tuple([...items])),
     collection('set', (items, meter) => setFrom(items, meter, false), SET_METHODS),
@@ -214,26 +216,26 @@ export const ABSTRACT_TYPES: ReadonlyMap<Callable, readonly string[]> = new Map(
 const others = new Map<string, Callable>();
 
 /** Implements `type(value)`, returning the same object for the same type. */
-export function typeOf(value: Value): Callable {
+export function typeOf(value: PyValue): Callable {
   const name = typeName(value);
-  const known = TYPES.get(name) ?? EXCEPTIONS.get(name) ?? others.get(name);
+  const known = PYTHON_TYPES.get(name) ?? EXCEPTIONS.get(name) ?? others.get(name);
   if (known) return known;
   const created = type(name, () => {
-    throw unsupported(`constructing a value of type ${name}`);
+    throw unsupportedConstructError(`constructing a value of type ${name}`);
   });
   if (others.size < 100) others.set(name, created);
   return created;
 }
 
-export function isInstance(value: Value, types: Value): boolean {
-  if (isSequence(types)) return itemsOf(types).some((one) => isInstance(value, one));
+export function isInstance(value: PyValue, types: PyValue): boolean {
+  if (isSequence(types)) return sequenceItems(types).some((one) => isInstance(value, one));
   if (!(types instanceof Callable) || !types.isType) {
     throw typeError('isinstance() arg 2 must be a type, a tuple of types, or a union');
   }
   if (types.name === 'object' || ABSTRACT_TYPES.get(types)?.includes(typeName(value))) return true;
-  if (types === BASESTRING) return isInstance(value, STR);
-  if (EXCEPTIONS.get(types.name) === types) return derives(typeName(value), types.name);
+  if (types === BASESTRING_TYPE) return isInstance(value, STR_TYPE);
+  if (EXCEPTIONS.get(types.name) === types) return isExceptionSubclass(typeName(value), types.name);
   if (value instanceof TemplateObject && value.is(types.name)) return true;
   const own = typeName(value);
-  return own === types.name || (own === 'bool' && types === INT) || (value instanceof Dict && types === DICT);
+  return own === types.name || (own === 'bool' && types === INT_TYPE) || (value instanceof Dict && types === DICT_TYPE);
 }

@@ -3,17 +3,17 @@
  * `1` and `1.0` print differently. Dictionaries and sets use Maps, so no key can reach a prototype. Datasets and
  * parameters extend `TemplateObject`, which never exposes JavaScript properties.
  */
-import { limitFault, typeError } from './errors.js';
-import type { Scratch } from './scratch.js';
+import { interpreterLimitError, typeError } from './errors.js';
+import type { TemplateScratchSpace } from './scratch.js';
 
-export type Value =
+export type PyValue =
   | null
   | boolean
   | number
   | bigint
   | string
   | Float
-  | Value[]
+  | PyValue[]
   | Tuple
   | Dict
   | PySet
@@ -28,44 +28,44 @@ export class Float {
 }
 
 export class Tuple {
-  constructor(readonly items: readonly Value[]) {}
+  constructor(readonly items: readonly PyValue[]) {}
 }
 
 /** The internal Map key of a Python value. Equal values have equal keys. */
-export type Key = string | number | bigint | null | object;
+export type PyHashKey = string | number | bigint | null | object;
 
 export class Dict {
-  readonly entries = new Map<Key, [key: Value, value: Value]>();
+  readonly entries = new Map<PyHashKey, [key: PyValue, value: PyValue]>();
   /** Supplies the value of a missing key, for `defaultdict` and `Counter`. */
-  missing: ((meter: Meter) => Value) | undefined;
+  missing: ((meter: EvaluationMeter) => PyValue) | undefined;
   /** The dictionary's class name, as shown by `type()` and `repr()`. */
   kind: 'dict' | 'OrderedDict' | 'defaultdict' | 'Counter' = 'dict';
 
-  constructor(pairs: Iterable<readonly [Value, Value]> = []) {
+  constructor(pairs: Iterable<readonly [PyValue, PyValue]> = []) {
     for (const [key, value] of pairs) this.set(key, value);
   }
   get size(): number {
     return this.entries.size;
   }
-  get(key: Value): Value | undefined {
-    return this.entries.get(keyOf(key))?.[1];
+  get(key: PyValue): PyValue | undefined {
+    return this.entries.get(toHashKey(key))?.[1];
   }
-  has(key: Value): boolean {
-    return this.entries.has(keyOf(key));
+  has(key: PyValue): boolean {
+    return this.entries.has(toHashKey(key));
   }
-  set(key: Value, value: Value): void {
-    const inner = keyOf(key);
+  set(key: PyValue, value: PyValue): void {
+    const inner = toHashKey(key);
     const existing = this.entries.get(inner);
     if (existing) existing[1] = value;
     else this.entries.set(inner, [key, value]);
   }
-  delete(key: Value): boolean {
-    return this.entries.delete(keyOf(key));
+  delete(key: PyValue): boolean {
+    return this.entries.delete(toHashKey(key));
   }
-  keys(): Value[] {
+  keys(): PyValue[] {
     return Array.from(this.entries.values(), ([key]) => key);
   }
-  values(): Value[] {
+  values(): PyValue[] {
     return Array.from(this.entries.values(), ([, value]) => value);
   }
   items(): Tuple[] {
@@ -74,19 +74,19 @@ export class Dict {
 }
 
 export class PySet {
-  readonly items = new Map<Key, Value>();
+  readonly items = new Map<PyHashKey, PyValue>();
   constructor(
-    items: Iterable<Value> = [],
+    items: Iterable<PyValue> = [],
     readonly frozen = false,
   ) {
     for (const item of items) this.add(item);
   }
-  add(item: Value): void {
-    const key = keyOf(item);
+  add(item: PyValue): void {
+    const key = toHashKey(item);
     if (!this.items.has(key)) this.items.set(key, item);
   }
-  has(item: Value): boolean {
-    return this.items.has(keyOf(item));
+  has(item: PyValue): boolean {
+    return this.items.has(toHashKey(item));
   }
 }
 
@@ -110,7 +110,7 @@ export class PyIterator {
   constructor(
     readonly kind: string,
     /** The next item, or undefined at the end. */
-    readonly next: () => Value | undefined,
+    readonly next: () => PyValue | undefined,
   ) {}
 }
 
@@ -120,12 +120,12 @@ export class DictView {
     readonly kind: 'keys' | 'values' | 'items',
     readonly dict: Dict,
   ) {}
-  list(): Value[] {
+  list(): PyValue[] {
     return this.dict[this.kind]();
   }
 }
 
-export type Arguments = { positional: Value[]; named: Map<string, Value> };
+export type CallArguments = { positional: PyValue[]; named: Map<string, PyValue> };
 
 /**
  * A Python function or type. A type (`isType`) can be passed to `isinstance` and is not auto-called in placeholders.
@@ -135,14 +135,14 @@ export class Callable {
   kind = 'function';
   constructor(
     readonly name: string,
-    readonly call: (args: Arguments, meter: Meter) => Value,
+    readonly call: (args: CallArguments, meter: EvaluationMeter) => PyValue,
     readonly isType = false,
-    readonly attribute?: (name: string) => Value | undefined,
+    readonly attribute?: (name: string) => PyValue | undefined,
   ) {}
 }
 
 /** The only file system view that templates have, behind functions such as `os.path.exists`. Supplied by the caller. */
-export interface FileFacts {
+export interface TemplateFileAccess {
   exists(path: string): boolean;
   isFile(path: string): boolean;
   isFolder(path: string): boolean;
@@ -153,12 +153,12 @@ export interface FileFacts {
 }
 
 /** Meters evaluation cost, throwing when a limit is exceeded, and gives built-ins access to the rendering context. */
-export interface Meter {
+export interface EvaluationMeter {
   readonly python: 2 | 3;
-  readonly files: FileFacts;
-  readonly scratch: Scratch;
+  readonly files: TemplateFileAccess;
+  readonly scratch: TemplateScratchSpace;
   /** An attribute or method as Python sees it; undefined when there is none. */
-  attribute(value: Value, name: string): Value | undefined;
+  attribute(value: PyValue, name: string): PyValue | undefined;
   step(count?: number): void;
   /**
    * Checks and charges the size of a string or list before it is built. `weight` is the memory per unit, relative to
@@ -170,10 +170,10 @@ export interface Meter {
 }
 
 /** Memory weights, relative to a list item, of a character, a set or dictionary entry, and a separate string. */
-export const WEIGHT = { character: 1 / 8, entry: 6, text: 4 } as const;
+export const MEMORY_WEIGHT = { character: 1 / 8, entry: 6, text: 4 } as const;
 
 /** Charges one step per hundred characters for scanning a string. */
-export function chargeText(length: number, meter: Meter): void {
+export function chargeStringSteps(length: number, meter: EvaluationMeter): void {
   if (length >= 100) meter.step(Math.floor(length / 100));
 }
 
@@ -185,24 +185,24 @@ export abstract class TemplateObject {
   abstract readonly typeName: string;
   abstract text(): string;
   /** Returns an attribute. If undefined, the interpreter tries the methods of the plain value. */
-  abstract attribute(name: string): Value | undefined;
+  abstract attribute(name: string): PyValue | undefined;
   /** Assigns an attribute. Returns false if it is not assignable. */
-  assign(_name: string, _value: Value): boolean {
+  assign(_name: string, _value: PyValue): boolean {
     return false;
   }
   truth(): boolean {
     return true;
   }
   /** The plain value that operators and conversions use; `other` is the other operand, where there is one. */
-  plain(_other?: Value): Value {
+  plain(_other?: PyValue): PyValue {
     return this.text();
   }
   /** Implements `value[key]`. If undefined, the interpreter indexes the elements or the plain value. */
-  item(_key: Value): Value | undefined {
+  item(_key: PyValue): PyValue | undefined {
     return undefined;
   }
   /** Returns the items for a `for` loop. If undefined, the interpreter iterates over the plain value. */
-  iterate(): Value[] | undefined {
+  iterate(): PyValue[] | undefined {
     return undefined;
   }
   /** `isinstance(value, type)`, by the name of the type. */
@@ -220,10 +220,10 @@ export abstract class PyObject extends TemplateObject {
   /** Returns the number by which objects of the same type are compared. */
   magnitude?(): number;
   /** The result of `this <operator> other`; undefined if there is no such operation. */
-  operate?(operator: string, other: Value): Value | undefined;
+  operate?(operator: string, other: PyValue): PyValue | undefined;
   /** The result of `format(this, spec)`. */
-  format?(spec: string, meter: Meter): string;
-  override plain(): Value {
+  format?(spec: string, meter: EvaluationMeter): string;
+  override plain(): PyValue {
     return this;
   }
   text(): string {
@@ -234,15 +234,15 @@ export abstract class PyObject extends TemplateObject {
   }
 }
 
-export function isSequence(value: Value): value is Value[] | Tuple {
+export function isSequence(value: PyValue): value is PyValue[] | Tuple {
   return Array.isArray(value) || value instanceof Tuple;
 }
 
-export function itemsOf(value: Value[] | Tuple): readonly Value[] {
+export function sequenceItems(value: PyValue[] | Tuple): readonly PyValue[] {
   return Array.isArray(value) ? value : value.items;
 }
 
-export function typeName(value: Value): string {
+export function typeName(value: PyValue): string {
   if (value === null) return 'NoneType';
   switch (typeof value) {
     case 'boolean':
@@ -267,11 +267,11 @@ export function typeName(value: Value): string {
 }
 
 /** Unwraps a host object, such as a parameter, to the plain value that operators work on. */
-export function plain(value: Value, other?: Value): Value {
+export function toPlainValue(value: PyValue, other?: PyValue): PyValue {
   return value instanceof TemplateObject ? value.plain(other) : value;
 }
 
-export function truth(value: Value): boolean {
+export function isTruthy(value: PyValue): boolean {
   if (value === null) return false;
   switch (typeof value) {
     case 'boolean':
@@ -295,13 +295,13 @@ export function truth(value: Value): boolean {
 }
 
 /** Returns the first value that is not undefined. Unlike `??`, it treats null (None) as a value. */
-export function firstOf(...values: (Value | undefined)[]): Value | undefined {
+export function firstDefined(...values: (PyValue | undefined)[]): PyValue | undefined {
   for (const value of values) if (value !== undefined) return value;
   return undefined;
 }
 
 /** Converts an int, float or bool to a JavaScript number or bigint. Undefined for other values. */
-export function numeric(value: Value): number | bigint | undefined {
+export function toJsNumber(value: PyValue): number | bigint | undefined {
   if (typeof value === 'number' || typeof value === 'bigint') return value;
   if (typeof value === 'boolean') return value ? 1 : 0;
   return value instanceof Float ? value.value : undefined;
@@ -311,7 +311,7 @@ const identities = new WeakMap<object, number>();
 let identityLast = 0;
 
 /** Returns a unique number for an object, used by `id()` and in tuple keys. */
-export function identity(value: object): number {
+export function getObjectId(value: object): number {
   const existing = identities.get(value) ?? ++identityLast;
   identities.set(value, existing);
   return existing;
@@ -324,25 +324,26 @@ const KEY_CHARS_MAX = 20_000;
  * Returns the Map key of a hashable value. Strings are their own keys, to avoid copying; those that start with NUL are
  * escaped, since tuple keys use that prefix.
  */
-export function keyOf(given: Value, depth = 0): Key {
-  const value = plain(given);
+export function toHashKey(given: PyValue, depth = 0): PyHashKey {
+  const value = toPlainValue(given);
   if (typeof value === 'string') return value.startsWith('\u0000') ? `\u0000s${value}` : value;
   if (value === null) return null;
   if (value instanceof PyObject && value.magnitude) return `\u0000m${value.typeName}${value.magnitude()}`;
-  const number = numeric(value);
+  const number = toJsNumber(value);
   if (number !== undefined) {
     if (typeof number === 'bigint' || Number.isSafeInteger(number) || !Number.isInteger(number)) return number;
     return BigInt(number);
   }
   if (value instanceof Tuple || (value instanceof PySet && value.frozen)) {
-    if (depth > KEY_DEPTH_MAX) throw limitFault(`a key nested more than ${KEY_DEPTH_MAX} levels deep`);
+    if (depth > KEY_DEPTH_MAX) throw interpreterLimitError(`a key nested more than ${KEY_DEPTH_MAX} levels deep`);
     const items = value instanceof Tuple ? value.items : [...value.items.values()];
     const parts = items.map((item) => {
-      const key = keyOf(item, depth + 1);
-      return typeof key === 'object' && key !== null ? `o${identity(key)}` : `${(typeof key)[0]}${String(key)}`;
+      const key = toHashKey(item, depth + 1);
+      return typeof key === 'object' && key !== null ? `o${getObjectId(key)}` : `${(typeof key)[0]}${String(key)}`;
     });
     if (value instanceof PySet) parts.sort();
-    if (parts.reduce((sum, part) => sum + part.length, 0) > KEY_CHARS_MAX) throw limitFault('a key that is too large');
+    if (parts.reduce((sum, part) => sum + part.length, 0) > KEY_CHARS_MAX)
+      throw interpreterLimitError('a key that is too large');
     return `\u0000${value instanceof Tuple ? 't' : 'f'}${JSON.stringify(parts)}`;
   }
   if (Array.isArray(value) || value instanceof Dict || value instanceof PySet) {

@@ -4,9 +4,16 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
-import { malformed } from '../errors.js';
-import { columnPlaces } from '../wrapper/columns.js';
-import { element, elements, flag, parseXml, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { invalidWrapperError } from '../errors.js';
+import { parseColumnIndexes } from '../wrapper/columns.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  parseXml,
+  parseXmlBoolean,
+  type XmlElement,
+} from '../wrapper/wrapper-xml.js';
 
 export interface TableDefinition {
   name: string;
@@ -43,9 +50,9 @@ const WELL_KNOWN: Readonly<Record<string, readonly string[]>> = {
 };
 
 const CONFIGURATIONS = /^(?:.+_)?tool_data_table_conf\.xml$/;
-export const HERE = /\$\{__HERE__\}|\$__HERE__\b/g;
+export const HERE_VARIABLE_PATTERN = /\$\{__HERE__\}|\$__HERE__\b/g;
 
-export function isConfigurationName(name: string): boolean {
+export function isDataTableConfigName(name: string): boolean {
   return CONFIGURATIONS.test(name);
 }
 
@@ -54,7 +61,7 @@ export function isConfigurationName(name: string): boolean {
  * by another Galaxy's (`adopted`) configurations gets its first file in `folder`, so that new rows are never written to
  * that Galaxy's files.
  */
-export function tableDefinitions(
+export function loadTableDefinitions(
   folder: string,
   more: readonly string[],
   failed: (file: string, error: unknown) => void,
@@ -67,12 +74,12 @@ export function tableDefinitions(
   const configured = new Set<string>();
   for (const file of [...configurations(folder), ...more, ...adopted]) {
     try {
-      for (const table of readConfiguration(file, (error) => failed(file, error))) {
+      for (const table of readDataTableConfig(file, (error) => failed(file, error))) {
         const existing = configured.has(table.name) ? found.get(table.name) : undefined;
         if (existing && String([...existing.columns]) !== String([...table.columns])) {
           failed(
             file,
-            malformed(`the table ${table.name} is defined with different columns in another configuration`, {
+            invalidWrapperError(`the table ${table.name} is defined with different columns in another configuration`, {
               file,
               line: 1,
             }),
@@ -104,7 +111,7 @@ function plainTable(name: string, columns: readonly string[]): Omit<TableDefinit
 function configurations(folder: string): string[] {
   try {
     return readdirSync(folder)
-      .filter(isConfigurationName)
+      .filter(isDataTableConfigName)
       .sort()
       .map((name) => join(folder, name));
   } catch (error) {
@@ -117,7 +124,7 @@ function configurations(folder: string): string[] {
  * Parses a data table configuration file. Throws if it is unreadable or its root is not `<tables>`. An invalid table is
  * reported to `failed`, or thrown if there is no callback.
  */
-export function readConfiguration(file: string, failed?: (error: unknown) => void): TableDefinition[] {
+export function readDataTableConfig(file: string, failed?: (error: unknown) => void): TableDefinition[] {
   const each = <T>(given: readonly XmlElement[], read: (one: XmlElement) => T): T[] =>
     given.flatMap((one) => {
       try {
@@ -129,29 +136,29 @@ export function readConfiguration(file: string, failed?: (error: unknown) => voi
       }
     });
   const root = parseXml(readFileSync(file), file);
-  if (root.name !== 'tables') throw malformed(`the root element is <${root.name}>, expected <tables>`, root);
-  return each(elements(root, 'table'), (table) => {
+  if (root.name !== 'tables') throw invalidWrapperError(`the root element is <${root.name}>, expected <tables>`, root);
+  return each(childElements(root, 'table'), (table) => {
     const { name, type = 'tabular' } = table.attributes;
-    if (!name) throw malformed('a <table> has no name', table);
+    if (!name) throw invalidWrapperError('a <table> has no name', table);
     if (type !== 'tabular')
-      throw malformed(`the table ${name} has the type "${type}", but only .loc files are supported`, table);
+      throw invalidWrapperError(`the table ${name} has the type "${type}", but only .loc files are supported`, table);
     return {
       name,
       columns: parseColumns(table),
       comment: table.attributes.comment_char ?? '#',
       separator: table.attributes.separator ?? '\t',
-      duplicates: flag(table.attributes.allow_duplicate_entries, true),
+      duplicates: parseXmlBoolean(table.attributes.allow_duplicate_entries, true),
       empty: emptyFields(table),
-      files: each(elements(table, 'file'), (one) => filePath(one, file)),
+      files: each(childElements(table, 'file'), (one) => filePath(one, file)),
     };
   });
 }
 
 /** Parses a table's columns from `<columns>value, name</columns>` or `<column name="value" index="0"/>`. */
 function parseColumns(table: XmlElement): ReadonlyMap<string, number> {
-  const listed = element(table, 'columns');
-  const columns = listed ? parseColumnList(textOf(listed)) : columnPlaces(table);
-  if (!columns.has('value')) throw malformed('a <table> needs a column "value"', table);
+  const listed = childElement(table, 'columns');
+  const columns = listed ? parseColumnList(elementText(listed)) : parseColumnIndexes(table);
+  if (!columns.has('value')) throw invalidWrapperError('a <table> needs a column "value"', table);
   return withName(columns);
 }
 
@@ -168,7 +175,7 @@ function withName(columns: Map<string, number>): Map<string, number> {
 }
 
 function emptyFields(table: XmlElement): Map<string, string> {
-  const listed = elements(table, 'column').flatMap(({ attributes }): [string, string][] =>
+  const listed = childElements(table, 'column').flatMap(({ attributes }): [string, string][] =>
     attributes.name && attributes.empty_field_value !== undefined
       ? [[attributes.name, attributes.empty_field_value]]
       : [],
@@ -184,11 +191,11 @@ function emptyFields(table: XmlElement): Map<string, string> {
  */
 function filePath(given: XmlElement, configuration: string): string {
   const { path } = given.attributes;
-  if (!path) throw malformed('a <file> has no path (url and from_config are not supported)', given);
+  if (!path) throw invalidWrapperError('a <file> has no path (url and from_config are not supported)', given);
   const here = dirname(configuration);
-  const written = path.replace(HERE, here);
+  const written = path.replace(HERE_VARIABLE_PATTERN, here);
   if (isAbsolute(written)) return written;
-  if (written.split('/').includes('..')) throw malformed(`the path "${path}" must not contain ".."`, given);
+  if (written.split('/').includes('..')) throw invalidWrapperError(`the path "${path}" must not contain ".."`, given);
   if (basename(here) === 'tool-data') {
     const places = [join(here, written.replace(/^tool-data\//, '')), join(here, basename(written))];
     return places.find((place) => existsSync(place)) ?? (places[0] as string);

@@ -7,7 +7,7 @@ import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { toolErrors } from '../errors.js';
 import { createDataTables, type DataTables } from './data-tables.js';
 
-export interface AddedRow {
+export interface AddedDataTableRow {
   file: string;
   /** The row's fields in column order. */
   fields: string[];
@@ -25,7 +25,7 @@ export async function addDataTableRow(
   table: string,
   row: Readonly<Record<string, string>>,
   adopted?: readonly string[],
-): Promise<AddedRow> {
+): Promise<AddedDataTableRow> {
   const tables = createDataTables({ folder, adopted });
   const definition = tables.definition(table);
   const [problem] = tables.problems();
@@ -71,7 +71,7 @@ function validateField(text: string, separator: string): string | undefined {
  * Appends the rows that are not yet in the table, in one write. The caller must validate their fields.
  * @throws `toolbox/table-row`
  */
-export function addLines(tables: DataTables, table: string, lines: readonly (readonly string[])[]): void {
+export function appendMissingTableRows(tables: DataTables, table: string, lines: readonly (readonly string[])[]): void {
   const { files: [file] = [], separator = '\t' } = tables.definition(table) ?? {};
   const width = lines[0]?.length;
   const existing = new Set(tables.table(table)?.rows.map((fields) => fields.slice(0, width).join(separator)));

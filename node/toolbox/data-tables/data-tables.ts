@@ -6,8 +6,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { toolErrors } from '../errors.js';
-import { problemOf, type ToolProblem } from '../problem.js';
-import { type TableDefinition, tableDefinitions } from './data-table-conf.js';
+import { type ToolProblem, toToolProblem } from '../problem.js';
+import { loadTableDefinitions, type TableDefinition } from './data-table-conf.js';
 
 export interface DataTable {
   name: string;
@@ -36,7 +36,7 @@ export interface DataTablesOptions {
   adopted?: readonly string[] | undefined;
 }
 
-export const LOC_BYTES_MAX = 16 * 1024 * 1024;
+export const LOC_FILE_BYTES_MAX = 16 * 1024 * 1024;
 const ROWS_MAX = 100_000;
 const PROBLEMS_MAX = 100;
 
@@ -110,8 +110,8 @@ class FileTables implements DataTables {
     const stamp = [folder, ...usual, ...configurations, ...adopted].map(getFileStamp).join('|');
     if (stamp !== this.stamp) {
       this.configProblems = [];
-      const failed = (file: string, error: unknown) => this.configProblems.push(problemOf(file, error));
-      this.definitions = tableDefinitions(folder, configurations, failed, adopted);
+      const failed = (file: string, error: unknown) => this.configProblems.push(toToolProblem(file, error));
+      this.definitions = loadTableDefinitions(folder, configurations, failed, adopted);
       this.tableCache.clear();
       this.stamp = stamp;
     }
@@ -147,14 +147,14 @@ function readRows(file: string, definition: TableDefinition): Pick<ParsedLocFile
   const fault = (line: number | undefined, reason: string) => {
     if (problems.length < PROBLEMS_MAX) {
       problems.push(
-        problemOf(file, toolErrors('table-line', { file, line: line ?? 0, table: definition.name, reason })),
+        toToolProblem(file, toolErrors('table-line', { file, line: line ?? 0, table: definition.name, reason })),
       );
     }
   };
   let text: string;
   try {
-    if (statSync(file).size > LOC_BYTES_MAX) {
-      fault(undefined, `the file is larger than ${LOC_BYTES_MAX} bytes`);
+    if (statSync(file).size > LOC_FILE_BYTES_MAX) {
+      fault(undefined, `the file is larger than ${LOC_FILE_BYTES_MAX} bytes`);
       return { rows, problems };
     }
     text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');

@@ -6,15 +6,15 @@ import { open, readFile } from 'node:fs/promises';
 import type { DataTables } from './data-tables.js';
 
 /** Maximum number of bases that one call reads into memory. */
-export const BASES_MAX = 10_000_000;
+export const SEQUENCE_READ_BASES_MAX = 10_000_000;
 
 /** Returns the path of a genome's FASTA file, or undefined if the genome is not installed. */
-export function installedFasta(tables: Pick<DataTables, 'table'>, genome: string): string | undefined {
+export function findGenomeFasta(tables: Pick<DataTables, 'table'>, genome: string): string | undefined {
   const row = tables.table('fasta_indexes')?.rows.findLast((one) => one.includes(genome));
   return row?.at(-1) || undefined;
 }
 
-export function indexOfFasta(fasta: string): Promise<string> {
+export function readFastaIndex(fasta: string): Promise<string> {
   return readFile(`${fasta}.fai`, 'utf8');
 }
 
@@ -24,12 +24,12 @@ export async function readSequence(
   chrom: string,
   { low, high }: { low: number; high: number },
 ): Promise<string | undefined> {
-  const lines = (await indexOfFasta(fasta)).split('\n').map((line) => line.split('\t'));
+  const lines = (await readFastaIndex(fasta)).split('\n').map((line) => line.split('\t'));
   const [, ...numbers] = lines.find(([name]) => name === chrom) ?? [];
   const [length = 0, offset = 0, bases = 0, width = 0] = numbers.map(Number);
   if (bases <= 0 || width < bases) return undefined;
   const byteOffset = (base: number) => offset + Math.floor(base / bases) * width + (base % bases);
-  const end = Math.min(high, length, low + BASES_MAX);
+  const end = Math.min(high, length, low + SEQUENCE_READ_BASES_MAX);
   if (end <= low) return '';
   const file = await open(fasta);
   try {

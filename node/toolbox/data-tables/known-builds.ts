@@ -7,7 +7,7 @@ import type { ToolContext } from '../tool.js';
 let listed: string[][] | undefined;
 
 /** Returns the labels of the available genome builds, by dbkey. */
-export function knownBuilds(tables: ToolContext['tables']): Map<string, string> {
+export function listKnownGenomeBuilds(tables: ToolContext['tables']): Map<string, string> {
   listed ??= readFileSync(join(packageRoot(), 'node/toolbox/tools/genome-builds.tsv'), 'utf8')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'))

@@ -8,7 +8,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, parse } from 'node:path';
 import type { DataTable, DataTables } from './data-tables.js';
 
-export type Line = readonly string[];
+export type DataTableRow = readonly string[];
 export type TableSource = Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
 
 export interface ReferenceDisk {
@@ -18,7 +18,7 @@ export interface ReferenceDisk {
   hash(file: string, signal: AbortSignal): Promise<string>;
 }
 
-export interface LineFile {
+export interface TableRowFile {
   /** The index of the field that names the file. */
   column: number;
   path: string;
@@ -30,9 +30,9 @@ export interface LineFile {
 }
 
 /** Maximum number of files and folders listed for a data table row. The listing is repeated before every run. */
-export const LINE_ENTRIES_MAX = 20_000;
+export const TABLE_ROW_FILES_MAX = 20_000;
 /** Name prefix of the pseudo-table for a `.loc` file that a legacy wrapper reads directly. */
-export const FILE_TABLE = 'file:';
+export const FILE_TABLE_PREFIX = 'file:';
 /**
  * Tables whose rows name a single file, with its companion suffixes. Other adjacent indexes must not affect the digest.
  */
@@ -50,7 +50,7 @@ function ignoreAbsent(error: NodeJS.ErrnoException): undefined {
   if (!ABSENT.has(error.code ?? '')) throw error;
 }
 
-export const systemDisk: ReferenceDisk = {
+export const systemReferenceDisk: ReferenceDisk = {
   stat: (path) => stat(path).catch(ignoreAbsent),
   list: async (folder) => (await readdir(folder).catch(ignoreAbsent)) ?? [],
   /** Web Crypto hashes in the thread pool but cannot stream, so the result is the hash of the chunks' hashes. */
@@ -69,25 +69,25 @@ export const systemDisk: ReferenceDisk = {
   },
 };
 
-export function tableNamed(tables: TableSource, name: string): DataTable | undefined {
-  if (!name.startsWith(FILE_TABLE)) return tables.table(name);
-  const rows = tables.file?.(name.slice(FILE_TABLE.length), '\t');
+export function findDataTable(tables: TableSource, name: string): DataTable | undefined {
+  if (!name.startsWith(FILE_TABLE_PREFIX)) return tables.table(name);
+  const rows = tables.file?.(name.slice(FILE_TABLE_PREFIX.length), '\t');
   return rows && { name, columns: new Map(), rows };
 }
 
-export function keyOfLine({ columns }: Pick<DataTable, 'columns'>, line: Line): string {
+export function getTableRowKey({ columns }: Pick<DataTable, 'columns'>, line: DataTableRow): string {
   return line[columns.get('value') ?? 0] ?? '';
 }
 
-const indexes = new WeakMap<DataTable['rows'], Map<string, Line[]>>();
+const indexes = new WeakMap<DataTable['rows'], Map<string, DataTableRow[]>>();
 
 /** Groups a table's rows by key. A key may have several rows, for example one per index version. */
-export function linesByKey(table: DataTable): ReadonlyMap<string, readonly Line[]> {
+export function groupRowsByKey(table: DataTable): ReadonlyMap<string, readonly DataTableRow[]> {
   let index = indexes.get(table.rows);
   if (index === undefined) {
     index = new Map();
     for (const line of table.rows) {
-      const key = keyOfLine(table, line);
+      const key = getTableRowKey(table, line);
       if (index.get(key)?.push(line) === undefined) index.set(key, [line]);
     }
     indexes.set(table.rows, index);
@@ -99,8 +99,12 @@ export function linesByKey(table: DataTable): ReadonlyMap<string, readonly Line[
  * Lists the files that a row refers to through absolute file paths, folders or index prefixes. Undefined if there are
  * too many.
  */
-export async function filesOfLine(table: DataTable, line: Line, disk = systemDisk): Promise<LineFile[] | undefined> {
-  const files: LineFile[] = [];
+export async function listTableRowFiles(
+  table: DataTable,
+  line: DataTableRow,
+  disk = systemReferenceDisk,
+): Promise<TableRowFile[] | undefined> {
+  const files: TableRowFile[] = [];
   for (const [column, field] of line.entries()) {
     if (!/^\/+[^/]/.test(field)) continue;
     const roots = await rootsOf(table, column, field.replace(/\/$/, ''), disk);
@@ -114,7 +118,7 @@ export async function filesOfLine(table: DataTable, line: Line, disk = systemDis
       const folder = `${stats.dev} ${stats.ino}`;
       if (!stats.isDirectory() || parents.includes(folder)) continue;
       const names = await disk.list(path);
-      if (entries.length + names.length > LINE_ENTRIES_MAX) return undefined;
+      if (entries.length + names.length > TABLE_ROW_FILES_MAX) return undefined;
       for (const name of names.sort()) {
         entries.push({ path: join(path, name), suffix: `${suffix}/${name}`, parents: [...parents, folder] });
       }
@@ -153,7 +157,7 @@ async function rootsOf(table: DataTable, column: number, path: string, disk: Ref
 /**
  * Returns the row's fields that can affect a result: the display name is blanked, unless its column has another role.
  */
-export function significantFields({ columns }: Pick<DataTable, 'columns'>, line: Line): Line {
+export function getDigestedRowFields({ columns }: Pick<DataTable, 'columns'>, line: DataTableRow): DataTableRow {
   const name = columns.get('name');
   const isOnlyName = [...columns.values()].filter((column) => column === name).length === 1;
   return line.map((field, column) => (isOnlyName && column === name ? '' : field));
@@ -164,11 +168,11 @@ export function significantFields({ columns }: Pick<DataTable, 'columns'>, line:
  */
 export function contentDigest(
   table: Pick<DataTable, 'columns'>,
-  lines: readonly { line: Line; files: readonly LineFile[] }[],
-  hashOf: (file: LineFile) => string | undefined,
+  lines: readonly { line: DataTableRow; files: readonly TableRowFile[] }[],
+  hashOf: (file: TableRowFile) => string | undefined,
 ): string {
   const described = lines.map(({ line, files }) =>
-    significantFields(table, line).map((field, column) => {
+    getDigestedRowFields(table, line).map((field, column) => {
       const own = files.filter((file) => file.column === column);
       return own.length === 0 ? field : own.map((file) => `${file.suffix}\0${hashOf(file)}`).sort();
     }),

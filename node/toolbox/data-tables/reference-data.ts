@@ -7,37 +7,37 @@
  */
 
 import {
-  isProvisional,
-  LOCAL_DIGEST,
-  nodeTag,
-  type Reference,
-  UNLISTED_DIGEST,
+  getShortNodeHash,
+  hasProvisionalDigest,
+  LOCAL_DIGEST_PREFIX,
+  OVERSIZED_TREE_DIGEST_PREFIX,
+  type ReferenceDataEntry,
 } from '../../../protocol/account/needs.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Background } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { DataTable } from './data-tables.js';
 import {
   contentDigest,
+  type DataTableRow,
   digestOfJson,
-  filesOfLine,
-  LINE_ENTRIES_MAX,
-  type Line,
-  type LineFile,
-  linesByKey,
+  findDataTable,
+  getDigestedRowFields,
+  groupRowsByKey,
+  listTableRowFiles,
   type ReferenceDisk,
-  significantFields,
-  systemDisk,
+  systemReferenceDisk,
+  TABLE_ROW_FILES_MAX,
+  type TableRowFile,
   type TableSource,
-  tableNamed,
 } from './line-files.js';
-import { lineId } from './used-lines.js';
+import { getTableRowId } from './used-lines.js';
 
 export interface ReferenceDataDeps {
   tables: TableSource;
@@ -51,12 +51,12 @@ export type ReferenceState = 'present' | 'missing' | 'different' | 'checking' | 
 
 /** The result of the last scan of the files of one data table entry. */
 interface Listing {
-  reference: Reference;
+  reference: ReferenceDataEntry;
   /** Digest of the rows' text, used to detect edits to the table. */
   text: string;
   local: string;
   content: string | undefined;
-  unhashed: LineFile[];
+  unhashed: TableRowFile[];
   /** Monotonic time after which the listing is stale. */
   staleAt: number;
 }
@@ -70,11 +70,11 @@ const RELIST_MS = 3000;
 const RELIST_MS_PER_FILE = 20;
 const RETRY_MS = 60_000;
 
-const stampOf = ({ size, mtimeMs, ctimeMs }: LineFile) => `${size} ${mtimeMs} ${ctimeMs} `;
-const bytesOf = (files: readonly LineFile[]) => files.reduce((sum, { size }) => sum + size, 0);
+const stampOf = ({ size, mtimeMs, ctimeMs }: TableRowFile) => `${size} ${mtimeMs} ${ctimeMs} `;
+const bytesOf = (files: readonly TableRowFile[]) => files.reduce((sum, { size }) => sum + size, 0);
 
 export class ReferenceData {
-  /** The short tag (`nodeTag`) that identifies this node in digests. */
+  /** The short tag (`getShortNodeHash`) that identifies this node in digests. */
   readonly node: string;
   readonly changes = new Listeners();
   /**
@@ -87,17 +87,17 @@ export class ReferenceData {
   private readonly hashing = new Map<string, Promise<void>>();
   private readonly failedAt = new Map<string, number>();
   /** Separate hashing queues, so that small files do not wait behind a large index. */
-  private readonly hashQueues = { small: new Limit(1), large: new Limit(1) };
-  private readonly background: Background;
+  private readonly hashQueues = { small: new Semaphore(1), large: new Semaphore(1) };
+  private readonly background: BackgroundTasks;
   private readonly disk: ReferenceDisk;
 
   constructor(
     private readonly deps: ReferenceDataDeps,
     private readonly options: { peerId: string },
   ) {
-    this.background = new Background(deps);
-    this.node = nodeTag(options.peerId);
-    this.disk = deps.disk ?? systemDisk;
+    this.background = new BackgroundTasks(deps);
+    this.node = getShortNodeHash(options.peerId);
+    this.disk = deps.disk ?? systemReferenceDisk;
   }
 
   stop(): Promise<void> {
@@ -107,7 +107,7 @@ export class ReferenceData {
   /**
    * Returns the availability of reference data from the cached listing, and starts any listing or hashing still needed.
    */
-  stateOf(reference: Reference): ReferenceState {
+  stateOf(reference: ReferenceDataEntry): ReferenceState {
     const { digest } = reference;
     if (this.linesOf(reference) === undefined) return 'missing';
     if (digest === undefined) return 'present';
@@ -116,7 +116,7 @@ export class ReferenceData {
     if (this.hasFailed(reference)) return 'unreadable';
     if (known === undefined || this.deps.clock.monotonic() > known.staleAt) void this.list(reference);
     if (known === undefined) return 'checking';
-    if (known.unhashed.length === 0 || digest.startsWith(LOCAL_DIGEST)) return 'different';
+    if (known.unhashed.length === 0 || digest.startsWith(LOCAL_DIGEST_PREFIX)) return 'different';
     void this.hash(reference);
     return 'checking';
   }
@@ -124,8 +124,9 @@ export class ReferenceData {
   /**
    * Lists the files again, so that `stateOf` is up to date. Discards the cached listing if the disk does not respond.
    */
-  async verify(reference: Reference): Promise<void> {
-    if (!(await this.finishesWithin(this.list(reference), LIST_WAIT_MS))) this.listings.delete(lineId(reference));
+  async verify(reference: ReferenceDataEntry): Promise<void> {
+    if (!(await this.finishesWithin(this.list(reference), LIST_WAIT_MS)))
+      this.listings.delete(getTableRowId(reference));
   }
 
   /**
@@ -133,11 +134,11 @@ export class ReferenceData {
    * quickly, otherwise the local one.
    * @throws `toolbox/reference-unreadable`
    */
-  pin(lines: readonly Reference[]): Promise<Reference[]> {
+  pin(lines: readonly ReferenceDataEntry[]): Promise<ReferenceDataEntry[]> {
     return Promise.all(lines.filter((line) => this.linesOf(line)).map((line) => this.identify(line)));
   }
 
-  private async identify(reference: Reference): Promise<Reference> {
+  private async identify(reference: ReferenceDataEntry): Promise<ReferenceDataEntry> {
     await this.verify(reference);
     const unhashed = this.current(reference)?.unhashed ?? [];
     if (unhashed.length > 0) {
@@ -154,7 +155,7 @@ export class ReferenceData {
    * Waits for hashing and returns the content digest. Undefined if the data is missing, unreadable or has too many
    * files.
    */
-  async digestOf(reference: Reference): Promise<string | undefined> {
+  async digestOf(reference: ReferenceDataEntry): Promise<string | undefined> {
     await this.verify(reference);
     await this.hash(reference);
     return this.current(reference)?.content;
@@ -164,8 +165,8 @@ export class ReferenceData {
    * Replaces this node's provisional local digest with the content digest of the same files. Other references are
    * unchanged.
    */
-  async complete<T extends Reference>(reference: T, signal: AbortSignal): Promise<T> {
-    if (!isProvisional(reference)) return reference;
+  async complete<T extends ReferenceDataEntry>(reference: T, signal: AbortSignal): Promise<T> {
+    if (!hasProvisionalDigest(reference)) return reference;
     const matching = () => (this.current(reference)?.local === reference.digest ? this.current(reference) : undefined);
     this.digestsLeft += 1;
     try {
@@ -179,7 +180,7 @@ export class ReferenceData {
   }
 
   /** Returns the content digest for a provisional local digest. If it is not yet known, starts computing it. */
-  contentFor(reference: Reference): string | undefined {
+  contentFor(reference: ReferenceDataEntry): string | undefined {
     if (this.stateOf(reference) !== 'present') return undefined;
     void this.hash(reference);
     return this.current(reference)?.content;
@@ -188,7 +189,7 @@ export class ReferenceData {
   /**
    * Hashes reference data in advance, unless that would read more than `bytesMax`. Returns the number of bytes read.
    */
-  async survey(reference: Reference, bytesMax: number): Promise<number> {
+  async survey(reference: ReferenceDataEntry, bytesMax: number): Promise<number> {
     if (this.current(reference) !== undefined || this.hasFailed(reference)) return 0;
     await this.verify(reference);
     const bytes = bytesOf(this.current(reference)?.unhashed ?? []);
@@ -198,36 +199,39 @@ export class ReferenceData {
   }
 
   /** Lists this node's reference data once for each digest that it is known to match. */
-  identified(): Reference[] {
-    const found: Reference[] = [];
+  identified(): ReferenceDataEntry[] {
+    const found: ReferenceDataEntry[] = [];
     const tables = new Map<string, DataTable | undefined>();
     for (const [id, { reference, text, local, content }] of this.listings) {
-      const table = tables.get(reference.table) ?? tableNamed(this.deps.tables, reference.table);
+      const table = tables.get(reference.table) ?? findDataTable(this.deps.tables, reference.table);
       tables.set(reference.table, table);
-      if (text !== digestOfJson((table && linesByKey(table).get(reference.key)) ?? [])) this.listings.delete(id);
+      if (text !== digestOfJson((table && groupRowsByKey(table).get(reference.key)) ?? [])) this.listings.delete(id);
       else for (const digest of content ? [content, local] : [local]) found.push({ ...reference, digest });
     }
     return found;
   }
 
-  private linesOf({ table: name, key }: Reference): { table: DataTable; lines: readonly Line[] } | undefined {
-    const table = tableNamed(this.deps.tables, name);
-    const lines = table && linesByKey(table).get(key);
+  private linesOf({
+    table: name,
+    key,
+  }: ReferenceDataEntry): { table: DataTable; lines: readonly DataTableRow[] } | undefined {
+    const table = findDataTable(this.deps.tables, name);
+    const lines = table && groupRowsByKey(table).get(key);
     return lines && { table, lines };
   }
 
-  private current(reference: Reference): Listing | undefined {
-    const known = this.listings.get(lineId(reference));
+  private current(reference: ReferenceDataEntry): Listing | undefined {
+    const known = this.listings.get(getTableRowId(reference));
     return known && known.text === digestOfJson(this.linesOf(reference)?.lines ?? []) ? known : undefined;
   }
 
-  private hasFailed(reference: Reference): boolean {
-    const failedAt = this.failedAt.get(lineId(reference));
+  private hasFailed(reference: ReferenceDataEntry): boolean {
+    const failedAt = this.failedAt.get(getTableRowId(reference));
     return failedAt !== undefined && this.deps.clock.monotonic() - failedAt < RETRY_MS;
   }
 
-  private list(reference: Reference): Promise<void> {
-    const id = lineId(reference);
+  private list(reference: ReferenceDataEntry): Promise<void> {
+    const id = getTableRowId(reference);
     return this.runDeduplicated(this.listing, reference, async () => {
       const before = this.listings.get(id);
       let after: Listing | undefined;
@@ -241,40 +245,42 @@ export class ReferenceData {
     });
   }
 
-  private async read(reference: Reference): Promise<Listing | undefined> {
+  private async read(reference: ReferenceDataEntry): Promise<Listing | undefined> {
     const found = this.linesOf(reference);
     if (found === undefined) return undefined;
     const { table, lines } = found;
-    const listed: { line: Line; files: LineFile[] }[] = [];
+    const listed: { line: DataTableRow; files: TableRowFile[] }[] = [];
     for (const line of lines) {
-      const files = await filesOfLine(table, line, this.disk);
+      const files = await listTableRowFiles(table, line, this.disk);
       if (files) listed.push({ line, files });
     }
     const isComplete = listed.length === lines.length;
     const files = isComplete ? listed.flatMap((one) => one.files) : [];
     const hashes = new Map(files.map((file) => [file, this.storedHash(file)]));
     const unhashed = files.filter((file) => hashes.get(file) === undefined);
-    const fields = lines.map((line) => significantFields(table, line));
+    const fields = lines.map((line) => getDigestedRowFields(table, line));
     const stamps = files.map(({ path, size, mtimeMs }) => [path, size, mtimeMs]);
     const local = digestOfJson([this.options.peerId, fields, stamps]);
     return {
       reference: { table: reference.table, key: reference.key },
       text: digestOfJson(lines),
-      local: isComplete ? `${LOCAL_DIGEST}${local}@${this.node}` : UNLISTED_DIGEST + local,
+      local: isComplete ? `${LOCAL_DIGEST_PREFIX}${local}@${this.node}` : OVERSIZED_TREE_DIGEST_PREFIX + local,
       content:
         isComplete && unhashed.length === 0 ? contentDigest(table, listed, (file) => hashes.get(file)) : undefined,
       unhashed,
       staleAt:
-        this.deps.clock.monotonic() + RELIST_MS + RELIST_MS_PER_FILE * (isComplete ? files.length : LINE_ENTRIES_MAX),
+        this.deps.clock.monotonic() +
+        RELIST_MS +
+        RELIST_MS_PER_FILE * (isComplete ? files.length : TABLE_ROW_FILES_MAX),
     };
   }
 
-  private storedHash(file: LineFile): string | undefined {
+  private storedHash(file: TableRowFile): string | undefined {
     const stored = Buffer.from(this.deps.store.getSync(NODE_NAMESPACE.referenceHashes, file.path) ?? []).toString();
     return stored.startsWith(stampOf(file)) ? stored.slice(stampOf(file).length) : undefined;
   }
 
-  private async hash(reference: Reference): Promise<void> {
+  private async hash(reference: ReferenceDataEntry): Promise<void> {
     const files = this.current(reference)?.unhashed ?? [];
     if (files.length === 0 || this.hasFailed(reference)) return;
     await this.runDeduplicated(this.hashing, reference, async (signal) => {
@@ -295,10 +301,10 @@ export class ReferenceData {
   /** Runs `work` once for all concurrent callers. The promise never rejects: a failure makes the data unreadable for a while. */
   private runDeduplicated(
     running: Map<string, Promise<void>>,
-    reference: Reference,
+    reference: ReferenceDataEntry,
     work: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
-    const id = lineId(reference);
+    const id = getTableRowId(reference);
     if (!running.has(id)) {
       this.background.run('identifying reference data', (signal) => {
         const done = work(signal)
@@ -319,7 +325,7 @@ export class ReferenceData {
     ms: number | undefined,
     signal = this.background.signal,
   ): Promise<boolean> {
-    const wakeup = new Wakeup(this.deps.clock);
+    const wakeup = new WakeupSignal(this.deps.clock);
     let hasEnded = false;
     void work.then(() => {
       hasEnded = true;

@@ -4,10 +4,10 @@
  */
 import { basename, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
-import { readConfiguration, type TableDefinition } from './data-table-conf.js';
+import { readDataTableConfig, type TableDefinition } from './data-table-conf.js';
 import { createDataTables } from './data-tables.js';
 
-export const SAMPLE_NAME = 'tool_data_table_conf.xml.sample';
+export const SAMPLE_TABLE_CONFIG_NAME = 'tool_data_table_conf.xml.sample';
 
 /**
  * Defines the samples' missing tables in a configuration file named after `repository`, and returns their names.
@@ -19,7 +19,7 @@ export function defineSampleTables(
   repository: string,
   adopted?: readonly string[],
 ): string[] {
-  const tables = samples.flatMap((sample) => readConfiguration(sample));
+  const tables = samples.flatMap((sample) => readDataTableConfig(sample));
   return defineTables(tables, folder, repository, adopted);
 }
 
@@ -43,7 +43,7 @@ export function defineTables(
 
 function existing(file: string): TableDefinition[] {
   try {
-    return readConfiguration(file);
+    return readDataTableConfig(file);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
     throw error;

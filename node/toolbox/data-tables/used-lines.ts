@@ -1,10 +1,10 @@
 /** Finds the data table rows that a tool reads with the given parameters. No I/O. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { Reference } from '../../../protocol/account/needs.js';
-import { type LoadedParameter, loaded } from '../loaded.js';
-import { mapState } from '../parameters/state-map.js';
+import type { ReferenceDataEntry } from '../../../protocol/account/needs.js';
+import { asLoadedTool, type LoadedParameter } from '../loaded.js';
+import { mapToolState } from '../parameters/state-map.js';
 import type { Tool } from '../tool.js';
-import { FILE_TABLE, keyOfLine, linesByKey, type TableSource, tableNamed } from './line-files.js';
+import { FILE_TABLE_PREFIX, findDataTable, getTableRowKey, groupRowsByKey, type TableSource } from './line-files.js';
 
 interface TableUse {
   /** The tables that parameters choose from. */
@@ -22,13 +22,13 @@ const uses = new WeakMap<Tool, TableUse>();
 function tableUse(tool: Tool): TableUse {
   let use = uses.get(tool);
   if (use === undefined) {
-    const { inputs = [], templateText = '' } = loaded(tool);
+    const { inputs = [], templateText = '' } = asLoadedTool(tool);
     const within = (one: LoadedParameter): LoadedParameter[] => {
       const inner = [one.test ?? [], one.inputs ?? [], ...(one.cases ?? []).map((branch) => branch.inputs)].flat();
       return [one, ...inner.flatMap(within)];
     };
     use = {
-      selected: new Set(inputs.flatMap(within).flatMap((one) => tableOfSelect(one) ?? [])),
+      selected: new Set(inputs.flatMap(within).flatMap((one) => getSelectTableName(one) ?? [])),
       literals: templateText.includes('tool_data_tables')
         ? [...(templateText.match(/(?<=['"])[\w.+-]+(?=['"])/g) ?? [])]
         : undefined,
@@ -39,45 +39,49 @@ function tableUse(tool: Tool): TableUse {
   return use;
 }
 
-export function tableOfSelect({ type, dynamic }: LoadedParameter): string | undefined {
+export function getSelectTableName({ type, dynamic }: LoadedParameter): string | undefined {
   const source = type === 'select' ? dynamic?.source : undefined;
-  if (source?.kind === 'file' && dynamic?.separator === '\t') return FILE_TABLE + source.file;
+  if (source?.kind === 'file' && dynamic?.separator === '\t') return FILE_TABLE_PREFIX + source.file;
   return source?.kind === 'table' ? source.table : undefined;
 }
 
-export function readsTables(tool: Tool): boolean {
-  return tableUse(tool).selected.size > 0 || looksUpLines(tool);
+export function usesDataTables(tool: Tool): boolean {
+  return tableUse(tool).selected.size > 0 || hasTemplateTableLookups(tool);
 }
 
 /** Whether a template looks up data table rows directly, rather than only through a parameter's `fields`. */
-export function looksUpLines(tool: Tool): boolean {
+export function hasTemplateTableLookups(tool: Tool): boolean {
   const { literals, readsLengths } = tableUse(tool);
   return literals !== undefined || readsLengths;
 }
 
 /** Returns the data table rows selected by the parameters, including rows missing from `tables`. */
-export function chosenLines(tool: Tool, state: JsonObject, tables: TableSource): Reference[] {
+export function getSelectedTableRows(tool: Tool, state: JsonObject, tables: TableSource): ReferenceDataEntry[] {
   if (tableUse(tool).selected.size === 0) return [];
-  const found: Reference[][] = [];
-  mapState(
-    loaded(tool).inputs,
+  const found: ReferenceDataEntry[][] = [];
+  mapToolState(
+    asLoadedTool(tool).inputs,
     state,
-    (parameter, selection) => void found.push(linesOfChoice(parameter, selection, tables)),
+    (parameter, selection) => void found.push(getRowsForSelectValue(parameter, selection, tables)),
   );
-  return distinctLines(found.flat());
+  return dedupeTableRows(found.flat());
 }
 
-export function linesOfChoice(parameter: LoadedParameter, selection: JsonValue, tables: TableSource): Reference[] {
+export function getRowsForSelectValue(
+  parameter: LoadedParameter,
+  selection: JsonValue,
+  tables: TableSource,
+): ReferenceDataEntry[] {
   const { dynamic, options = [] } = parameter;
-  const name = tableOfSelect(parameter);
+  const name = getSelectTableName(parameter);
   if (name === undefined || dynamic === undefined) return [];
-  const table = tableNamed(tables, name);
+  const table = findDataTable(tables, name);
   const column = dynamic.columns.get('value') ?? table?.columns.get('value') ?? 0;
   return [selection].flat().flatMap((value) => {
     if (typeof value !== 'string' || value === '') return [];
     const isChosen = (field = '') => (dynamic.splitsValues ? field.includes(value) : field === value);
     const lines = table?.rows.filter((line) => isChosen(line[column])) ?? [];
-    if (table && lines.length > 0) return lines.map((line) => ({ table: name, key: keyOfLine(table, line) }));
+    if (table && lines.length > 0) return lines.map((line) => ({ table: name, key: getTableRowKey(table, line) }));
     const isOfWrapper = dynamic.addedValues?.includes(value) || options.some((option) => option.value === value);
     return isOfWrapper ? [] : [{ table: name, key: value }];
   });
@@ -87,57 +91,69 @@ export function linesOfChoice(parameter: LoadedParameter, selection: JsonValue, 
  * Returns the rows that templates may look up: those whose key or dbkey equals a parameter value, an input's genome
  * build or a template literal. This overestimates, because a command cannot be rendered before its inputs exist.
  */
-export function lookedUpLines(
+export function predictTemplateTableRows(
   tool: Tool,
   state: JsonObject,
   builds: readonly string[],
   tables: TableSource,
-): Reference[] {
+): ReferenceDataEntry[] {
   const { selected, literals, readsLengths } = tableUse(tool);
-  const found = readsLengths ? linesMatching(tables, BUILDS_TABLE, builds) : [];
+  const found = readsLengths ? findMatchingTableRows(tables, BUILDS_TABLE, builds) : [];
   if (literals === undefined) return found;
-  const words = [...new Set([...literals, ...textsIn(state)])];
+  const words = [...new Set([...literals, ...collectJsonStrings(state)])];
   for (const table of words.flatMap((word) => tables.table(word) ?? [])) {
-    const matching = linesMatching(tables, table.name, [...words, ...builds]);
+    const matching = findMatchingTableRows(tables, table.name, [...words, ...builds]);
     const isUnknown = matching.length === 0 && !selected.has(table.name) && table.rows.length <= WHOLE_TABLE_MAX;
-    found.push(...(isUnknown ? [...linesByKey(table).keys()].map((key) => ({ table: table.name, key })) : matching));
+    found.push(
+      ...(isUnknown ? [...groupRowsByKey(table).keys()].map((key) => ({ table: table.name, key })) : matching),
+    );
   }
   return found;
 }
 
 /** Returns the table rows whose key or dbkey is one of `words`. */
-export function linesMatching(tables: TableSource, name: string, words: readonly string[]): Reference[] {
-  const table = tableNamed(tables, name);
+export function findMatchingTableRows(
+  tables: TableSource,
+  name: string,
+  words: readonly string[],
+): ReferenceDataEntry[] {
+  const table = findDataTable(tables, name);
   if (table === undefined) return [];
   const wanted = new Set(words.filter((word) => word !== '' && word !== '?'));
   return table.rows
-    .filter((line) => wanted.has(keyOfLine(table, line)) || wanted.has(line[table.columns.get('dbkey') ?? -1] ?? ''))
-    .map((line) => ({ table: name, key: keyOfLine(table, line) }));
+    .filter(
+      (line) => wanted.has(getTableRowKey(table, line)) || wanted.has(line[table.columns.get('dbkey') ?? -1] ?? ''),
+    )
+    .map((line) => ({ table: name, key: getTableRowKey(table, line) }));
 }
 
 /** Returns the genome builds of the given data table rows. */
-export function buildsOfLines(tables: TableSource, lines: readonly Reference[]): string[] {
+export function getRowGenomeBuilds(tables: TableSource, lines: readonly ReferenceDataEntry[]): string[] {
   return lines.flatMap(({ table: name, key }) => {
-    const table = tableNamed(tables, name);
+    const table = findDataTable(tables, name);
     const column = table?.columns.get('dbkey');
     if (table === undefined || column === undefined) return [];
-    return (linesByKey(table).get(key) ?? []).flatMap((line) => line[column] ?? []);
+    return (groupRowsByKey(table).get(key) ?? []).flatMap((line) => line[column] ?? []);
   });
 }
 
-export function textsIn(value: JsonValue | undefined): string[] {
+export function collectJsonStrings(value: JsonValue | undefined): string[] {
   if (typeof value === 'string') return [value];
-  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(collectJsonStrings) : [];
 }
 
-export const lineId = ({ table, key }: Reference) => `${table}\0${key}`;
+export const getTableRowId = ({ table, key }: ReferenceDataEntry) => `${table}\0${key}`;
 
-export function distinctLines(lines: readonly Reference[]): Reference[] {
-  return [...new Map(lines.map((line) => [lineId(line), line])).values()];
+export function dedupeTableRows(lines: readonly ReferenceDataEntry[]): ReferenceDataEntry[] {
+  return [...new Map(lines.map((line) => [getTableRowId(line), line])).values()];
 }
 
 /** Returns a view of `tables` restricted to the given rows. `others` controls the tables that contain none of them. */
-export function onlyLines(tables: TableSource, lines: readonly Reference[], others: 'kept' | 'emptied'): TableSource {
+export function restrictTablesToRows(
+  tables: TableSource,
+  lines: readonly ReferenceDataEntry[],
+  others: 'kept' | 'emptied',
+): TableSource {
   const keeps = (name: string) => {
     const keys = new Set(lines.flatMap(({ table, key }) => (table === name ? [key] : [])));
     return (key = '') => keys.has(key) || (keys.size === 0 && others === 'kept');
@@ -145,10 +161,10 @@ export function onlyLines(tables: TableSource, lines: readonly Reference[], othe
   return {
     table(name) {
       const [table, isKept] = [tables.table(name), keeps(name)];
-      return table && { ...table, rows: table.rows.filter((line) => isKept(keyOfLine(table, line))) };
+      return table && { ...table, rows: table.rows.filter((line) => isKept(getTableRowKey(table, line))) };
     },
     file(name, separator) {
-      const isKept = keeps(FILE_TABLE + name);
+      const isKept = keeps(FILE_TABLE_PREFIX + name);
       return tables.file?.(name, separator)?.filter(([key]) => isKept(key));
     },
   };

@@ -4,22 +4,22 @@
  * mailto links are allowed.
  */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { markdownHtml } from '../../formats/markup/markdown.js';
+import { renderMarkdownToHtml } from '../../formats/markup/markdown.js';
 import { dedent } from '../../formats/markup/rst/lines.js';
-import { rstHtml } from '../../formats/markup/rst/rst.js';
+import { renderRstToHtml } from '../../formats/markup/rst/rst.js';
 
 const HELP_CHARS_MAX = 200_000;
 
-export function helpHtml(help: string, format: string): string {
+export function renderToolHelp(help: string, format: string): string {
   const lines = help.slice(0, HELP_CHARS_MAX).replace(/\r\n?/g, '\n').replace(/\t/g, '        ').split('\n');
   const text = dedent(lines).join('\n');
   if (text.trim() === '') return '';
   switch (format.toLowerCase()) {
     case 'markdown':
-      return markdownHtml(text);
+      return renderMarkdownToHtml(text);
     case 'restructuredtext':
     case 'rst':
-      return rstHtml(text);
+      return renderRstToHtml(text);
     default:
       return `<pre>${escapeHtml(text)}</pre>`;
   }

@@ -1,9 +1,9 @@
 /** Lint findings in compiler style: location, problem and suggested fix. */
-import type { Spot } from '../errors.js';
+import type { WrapperLocation } from '../errors.js';
 
 export type LintLevel = 'error' | 'warning' | 'info';
 
-export interface Finding {
+export interface LintFinding {
   level: LintLevel;
   file: string;
   line: number;
@@ -17,11 +17,11 @@ export interface Finding {
 
 const FINDINGS_MAX = 500;
 
-export class Findings {
-  private readonly list: Finding[] = [];
+export class LintFindingCollector {
+  private readonly list: LintFinding[] = [];
   private readonly seen = new Set<string>();
 
-  add(level: LintLevel, code: string, { file, line, column }: Spot, message: string, mend: string): void {
+  add(level: LintLevel, code: string, { file, line, column }: WrapperLocation, message: string, mend: string): void {
     // Report a problem in a macro once, however often the macro is expanded.
     const key = `${file}\0${line}\0${column ?? ''}\0${code}\0${message}`;
     if (this.seen.has(key) || this.list.length >= FINDINGS_MAX) return;
@@ -30,12 +30,12 @@ export class Findings {
   }
 
   /** Whether the line already has a finding. */
-  has({ file, line }: Spot): boolean {
+  has({ file, line }: WrapperLocation): boolean {
     return this.list.some((finding) => finding.file === file && finding.line === line);
   }
 
   /** Returns the findings sorted by file and position, starting with the file `first`. */
-  sorted(first: string): Finding[] {
+  sorted(first: string): LintFinding[] {
     const rank = (file: string) => (file === first ? 0 : 1);
     return [...this.list].sort(
       (a, b) =>

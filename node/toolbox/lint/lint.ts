@@ -8,42 +8,42 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
-import type { Note } from '../problem.js';
-import { containersOf } from '../requirements/requirements.js';
+import type { WrapperWarning } from '../problem.js';
+import { getToolContainers } from '../requirements/requirements.js';
 import { checkExpressions } from '../user-tool/command.js';
 import type { Isolate } from '../user-tool/evaluation.js';
 import { ThreadIsolate } from '../user-tool/isolate.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
 import { parseConfigFiles, parseEnvironment } from '../wrapper/environment-xml.js';
-import { profileOf } from '../wrapper/profile.js';
-import { type Rendering, templateIn } from '../wrapper/source-template.js';
-import { importBoundary, type SourceFile, SourceLibrary, sourceOf } from '../wrapper/sources.js';
+import { resolveProfileRules } from '../wrapper/profile.js';
+import { compileElementTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
+import { createHashedSourceFile, getImportRootFolder, type SourceFile, SourceFileCache } from '../wrapper/sources.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import { readTool } from '../wrapper/wrapper.js';
 import { expandWrapper, isYaml } from '../wrapper/wrapper-file.js';
-import { element, elements, flag, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { type Finding, Findings } from './finding.js';
+import { childElement, childElements, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { type LintFinding, LintFindingCollector } from './finding.js';
 import { lintNames } from './names.js';
 import { lintStructure } from './structure.js';
 
-export type { Finding, LintLevel } from './finding.js';
+export type { LintFinding, LintLevel } from './finding.js';
 
 /** Lints an XML wrapper or a YAML user tool. Rejects if the file cannot be read. */
 export async function lintFile(
   file: string,
   isolate: Isolate = new ThreadIsolate({ clock: systemClock }),
-): Promise<Finding[]> {
+): Promise<LintFinding[]> {
   if (isYaml(file)) return lintUserTool(await readFile(file, 'utf8'), file, isolate);
   return lintWrapper(await readFile(file), file);
 }
 
 /** Lints wrapper source, resolving imports relative to `file`. Invalid content produces findings, never a rejection. */
-export async function lintWrapper(source: string | Uint8Array, file: string): Promise<Finding[]> {
-  const findings = new Findings();
-  const wrapper: SourceFile = sourceOf(file, Buffer.from(source));
+export async function lintWrapper(source: string | Uint8Array, file: string): Promise<LintFinding[]> {
+  const findings = new LintFindingCollector();
+  const wrapper: SourceFile = createHashedSourceFile(file, Buffer.from(source));
   let root: XmlElement;
   try {
-    const expanded = await expandWrapper(wrapper, importBoundary(file, 'file'), new SourceLibrary());
+    const expanded = await expandWrapper(wrapper, getImportRootFolder(file, 'file'), new SourceFileCache());
     root = expanded.root;
     if (root.name !== 'tool') {
       findings.add('error', 'no-tool', root, `the root element is <${root.name}>`, 'Use <tool> as the root element.');
@@ -59,7 +59,7 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
     addError(findings, file, error);
     return findings.sorted(file);
   }
-  for (const test of parseTests(elements(root, 'tests'))) {
+  for (const test of parseTests(childElements(root, 'tests'))) {
     for (const problem of test.problems) {
       findings.add('warning', 'test', problem, `test ${test.number}: ${problem.message}`, 'Correct the test.');
     }
@@ -68,8 +68,8 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
 }
 
 /** Lints a GalaxyUserTool. Returns its first error or, if it is valid, its warnings. */
-async function lintUserTool(text: string, file: string, isolate: Isolate): Promise<Finding[]> {
-  const findings = new Findings();
+async function lintUserTool(text: string, file: string, isolate: Isolate): Promise<LintFinding[]> {
+  const findings = new LintFindingCollector();
   const top = { file, line: 1 };
   if (!looksLikeUserTool(text)) {
     findings.add(
@@ -86,7 +86,7 @@ async function lintUserTool(text: string, file: string, isolate: Isolate): Promi
     if (body.userCommand) await checkExpressions(isolate, body.userCommand);
     if (head.help.trim() === '')
       findings.add('warning', 'help', top, 'the tool has no help', 'Describe the tool under the key "help".');
-    if (containersOf(head).length === 0) {
+    if (getToolContainers(head).length === 0) {
       findings.add(
         'warning',
         'container',
@@ -111,23 +111,23 @@ async function lintUserTool(text: string, file: string, isolate: Isolate): Promi
 /** Returns the templates' Python version. Falls back to 3 for an invalid profile, which is reported separately. */
 function getPythonVersion(root: XmlElement): 2 | 3 {
   try {
-    return profileOf(root.attributes.profile, root.attributes.python_template_version, root).python;
+    return resolveProfileRules(root.attributes.profile, root.attributes.python_template_version, root).python;
   } catch {
     return 3;
   }
 }
 
 /** Parses each part of the wrapper separately, so that one loader error does not hide the others. */
-function collectLoaderErrors(root: XmlElement, findings: Findings, file: string): void {
-  const sanitize = flag(element(root, 'options')?.attributes.sanitize, true);
-  const rendering: Rendering = { check: true, python: getPythonVersion(root) };
-  const inputs = element(root, 'inputs');
-  for (const child of elements(inputs)) {
+function collectLoaderErrors(root: XmlElement, findings: LintFindingCollector, file: string): void {
+  const sanitize = parseXmlBoolean(childElement(root, 'options')?.attributes.sanitize, true);
+  const rendering: WrapperTemplateOptions = { check: true, python: getPythonVersion(root) };
+  const inputs = childElement(root, 'inputs');
+  for (const child of childElements(inputs)) {
     attempt(findings, file, () => parseInputs({ ...(inputs as XmlElement), children: [child] }, { sanitize }));
   }
-  const outputs = element(root, 'outputs');
+  const outputs = childElement(root, 'outputs');
   const takesValues = root.attributes.tool_type === 'expression';
-  for (const child of elements(outputs)) {
+  for (const child of childElements(outputs)) {
     const one = { ...(outputs as XmlElement), children: [child] };
     attempt(findings, file, () => {
       for (const { refusal } of parseOutputs(one, { ...rendering, trimFromWorkDir: true, takesValues })) {
@@ -135,20 +135,20 @@ function collectLoaderErrors(root: XmlElement, findings: Findings, file: string)
       }
     });
   }
-  const command = element(root, 'command');
-  if (command) attempt(findings, file, () => templateIn(command, rendering));
+  const command = childElement(root, 'command');
+  if (command) attempt(findings, file, () => compileElementTemplate(command, rendering));
   for (const [name, parse] of [
     ['configfiles', parseConfigFiles],
     ['environment_variables', (one: XmlElement) => parseEnvironment(one, rendering, root.attributes.tool_type)],
   ] as const) {
-    const parent = element(root, name);
-    for (const child of elements(parent)) {
+    const parent = childElement(root, name);
+    for (const child of childElements(parent)) {
       attempt(findings, file, () => parse({ ...(parent as XmlElement), children: [child] }, rendering));
     }
   }
 }
 
-function attempt(findings: Findings, file: string, work: () => unknown): void {
+function attempt(findings: LintFindingCollector, file: string, work: () => unknown): void {
   try {
     work();
   } catch (error) {
@@ -157,7 +157,7 @@ function attempt(findings: Findings, file: string, work: () => unknown): void {
 }
 
 /** Adds a loader warning about an ignored feature, unless its line already has a finding. */
-function addNote(findings: Findings, { file, line, message, mend }: Note): void {
+function addNote(findings: LintFindingCollector, { file, line, message, mend }: WrapperWarning): void {
   if (findings.has({ file, line })) return;
   if (mend !== undefined) {
     findings.add('warning', 'no-effect', { file, line }, message, mend);
@@ -166,7 +166,7 @@ function addNote(findings: Findings, { file, line, message, mend }: Note): void 
   findings.add('info', 'no-effect', { file, line }, message, 'No change is needed to run the tool on this node.');
 }
 
-function addError(findings: Findings, file: string, error: unknown): void {
+function addError(findings: LintFindingCollector, file: string, error: unknown): void {
   if (!isDomainError(error)) throw error;
   const { data, code, mend } = error;
   const spot = {

@@ -1,8 +1,15 @@
 /** Lints names in a wrapper: undeclared or duplicate parameters, unnamed outputs, and unquoted text parameters. */
-import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
-import { writtenName } from '../parameters/parameter-xml.js';
-import { element, elements, flag, spotOfLine, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
-import type { Findings } from './finding.js';
+import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
+import { getParameterName } from '../parameters/parameter-xml.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  getTextLineLocation,
+  parseXmlBoolean,
+  type XmlElement,
+} from '../wrapper/wrapper-xml.js';
+import type { LintFindingCollector } from './finding.js';
 
 /** Variables that are predefined in every template. */
 const PREDEFINED = new Set(
@@ -31,37 +38,38 @@ interface DeclaredNames {
   several: Set<string>;
 }
 
-export function lintNames(root: XmlElement, findings: Findings): void {
+export function lintNames(root: XmlElement, findings: LintFindingCollector): void {
   const declared: DeclaredNames = { names: new Set(), texts: new Set(), several: new Set() };
-  collect(element(root, 'inputs'), declared, findings);
+  collect(childElement(root, 'inputs'), declared, findings);
   lintOutputs(root, declared, findings);
-  for (const file of elements(element(root, 'configfiles'))) {
+  for (const file of childElements(childElement(root, 'configfiles'))) {
     const name = file.attributes.name ?? file.attributes.filename;
     if (name !== undefined) declared.names.add(name);
     else if (file.name === 'inputs') declared.names.add('inputs');
   }
   // Treat variables assigned in any template as declared everywhere; the linter does not track order or scope.
-  const templates = [element(root, 'command'), ...elements(element(root, 'configfiles'), 'configfile')].filter(
-    (one): one is XmlElement => one !== undefined,
-  );
-  for (const template of [...templates, ...elements(element(root, 'environment_variables'))]) {
-    for (const name of findAssignedNames(textOf(template))) declared.names.add(name);
+  const templates = [
+    childElement(root, 'command'),
+    ...childElements(childElement(root, 'configfiles'), 'configfile'),
+  ].filter((one): one is XmlElement => one !== undefined);
+  for (const template of [...templates, ...childElements(childElement(root, 'environment_variables'))]) {
+    for (const name of findAssignedNames(elementText(template))) declared.names.add(name);
   }
   for (const name of Object.keys(root.attributes)) if (name.startsWith('token_')) declared.names.add(name);
   for (const template of templates) lintUndeclared(template, declared, findings);
-  const command = element(root, 'command');
+  const command = childElement(root, 'command');
   if (command) lintUnquoted(command, declared, findings);
 }
 
-function collect(parent: XmlElement | undefined, declared: DeclaredNames, findings: Findings): void {
+function collect(parent: XmlElement | undefined, declared: DeclaredNames, findings: LintFindingCollector): void {
   const siblings = new Map<string, XmlElement>();
-  for (const child of elements(parent)) {
+  for (const child of childElements(parent)) {
     if (child.name === 'when' || child.name === 'page') {
       collect(child, declared, findings);
       continue;
     }
     if (!['param', 'conditional', 'repeat', 'section'].includes(child.name)) continue;
-    const name = writtenName(child);
+    const name = getParameterName(child);
     if (name === undefined) {
       findings.add('error', 'no-name', child, `a <${child.name}> has no name`, 'Add a name attribute.');
       continue;
@@ -78,8 +86,8 @@ function collect(parent: XmlElement | undefined, declared: DeclaredNames, findin
     }
     siblings.set(name, child);
     declared.names.add(name);
-    for (const conversion of elements(child, 'conversion')) declared.names.add(conversion.attributes.name ?? '');
-    if (flag(child.attributes.multiple, false)) declared.several.add(name);
+    for (const conversion of childElements(child, 'conversion')) declared.names.add(conversion.attributes.name ?? '');
+    if (parseXmlBoolean(child.attributes.multiple, false)) declared.several.add(name);
     if (child.name !== 'param') collect(child, declared, findings);
     else if (child.attributes.type === 'text') declared.texts.add(name);
     if (child.name === 'param' && !child.attributes.type) {
@@ -91,7 +99,11 @@ function collect(parent: XmlElement | undefined, declared: DeclaredNames, findin
         'Add a type attribute, such as type="text", "integer" or "data".',
       );
     }
-    if (child.name === 'param' && child.attributes.type === 'boolean' && flag(child.attributes.optional, false)) {
+    if (
+      child.name === 'param' &&
+      child.attributes.type === 'boolean' &&
+      parseXmlBoolean(child.attributes.optional, false)
+    ) {
       findings.add(
         'info',
         'optional-boolean',
@@ -104,11 +116,11 @@ function collect(parent: XmlElement | undefined, declared: DeclaredNames, findin
   }
 }
 
-function lintConditional(given: XmlElement, name: string, findings: Findings): void {
-  const [test] = elements(given, 'param');
-  if (test?.attributes.type !== 'select' || elements(test, 'options').length > 0) return;
-  const values = new Set(elements(test, 'option').map((one) => one.attributes.value ?? textOf(one).trim()));
-  const cases = new Set(elements(given, 'when').flatMap((one) => one.attributes.value ?? []));
+function lintConditional(given: XmlElement, name: string, findings: LintFindingCollector): void {
+  const [test] = childElements(given, 'param');
+  if (test?.attributes.type !== 'select' || childElements(test, 'options').length > 0) return;
+  const values = new Set(childElements(test, 'option').map((one) => one.attributes.value ?? elementText(one).trim()));
+  const cases = new Set(childElements(given, 'when').flatMap((one) => one.attributes.value ?? []));
   for (const value of values) {
     if (!cases.has(value)) {
       findings.add(
@@ -120,7 +132,7 @@ function lintConditional(given: XmlElement, name: string, findings: Findings): v
       );
     }
   }
-  for (const when of elements(given, 'when')) {
+  for (const when of childElements(given, 'when')) {
     const { value } = when.attributes;
     if (value === undefined)
       findings.add(
@@ -142,10 +154,10 @@ function lintConditional(given: XmlElement, name: string, findings: Findings): v
   }
 }
 
-function lintOutputs(root: XmlElement, declared: DeclaredNames, findings: Findings): void {
+function lintOutputs(root: XmlElement, declared: DeclaredNames, findings: LintFindingCollector): void {
   const seen = new Map<string, XmlElement>();
   const inputs = new Set(declared.names);
-  for (const output of elements(element(root, 'outputs'))) {
+  for (const output of childElements(childElement(root, 'outputs'))) {
     const { name } = output.attributes;
     if (!name) {
       findings.add('error', 'no-name', output, `a <${output.name}> in <outputs> has no name`, 'Add a name attribute.');
@@ -191,17 +203,17 @@ function findAssignedNames(text: string): string[] {
   return names;
 }
 
-function lintUndeclared(template: XmlElement, declared: DeclaredNames, findings: Findings): void {
+function lintUndeclared(template: XmlElement, declared: DeclaredNames, findings: LintFindingCollector): void {
   for (const [index, line] of templateLines(template)) {
     for (const found of line.matchAll(PLACEHOLDER)) {
       const name = found[1] as string;
       if (declared.names.has(name) || PREDEFINED.has(name) || BUILTIN.has(name) || name.startsWith('__')) continue;
       if (declared.several.has(name.replace(/\d+$/, ''))) continue;
-      const near = nearMiss(name, declared.names);
+      const near = findClosestName(name, declared.names);
       findings.add(
         'error',
         'undeclared',
-        spotOfLine(template, index),
+        getTextLineLocation(template, index),
         `$${name} is used but not declared`,
         near === undefined
           ? `Declare it in <inputs>, or write \\$${name} if it is a shell variable.`
@@ -212,7 +224,7 @@ function lintUndeclared(template: XmlElement, declared: DeclaredNames, findings:
 }
 
 /** Warns about unquoted text parameters in the command, which the shell would split at spaces. */
-function lintUnquoted(command: XmlElement, declared: DeclaredNames, findings: Findings): void {
+function lintUnquoted(command: XmlElement, declared: DeclaredNames, findings: LintFindingCollector): void {
   for (const [index, line] of templateLines(command)) {
     if (/^\s*#/.test(line)) continue;
     let quote = '';
@@ -228,7 +240,7 @@ function lintUnquoted(command: XmlElement, declared: DeclaredNames, findings: Fi
         findings.add(
           'warning',
           'unquoted-text',
-          { ...spotOfLine(command, index), column: at + 1 },
+          { ...getTextLineLocation(command, index), column: at + 1 },
           `the text parameter $${path?.[1]} is not quoted`,
           `Write '$${path?.[1]}'.`,
         );
@@ -239,7 +251,7 @@ function lintUnquoted(command: XmlElement, declared: DeclaredNames, findings: Fi
 
 /** Returns a template's lines with their indexes, without comments. */
 function templateLines(template: XmlElement): [number, string][] {
-  return textOf(template)
+  return elementText(template)
     .replace(/#\*[\s\S]*?\*#/g, (comment) => comment.replace(/[^\n]/g, ' '))
     .replace(/#raw\b[\s\S]*?#end raw/g, (raw) => raw.replace(/[^\n]/g, ' '))
     .split('\n')

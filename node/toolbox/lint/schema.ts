@@ -3,7 +3,7 @@
  * listed feature is not necessarily supported by this node.
  */
 
-export interface Kind {
+export interface XmlElementSchema {
   attributes: ReadonlySet<string>;
   /** The schema name of each allowed child element. Undefined allows any children. */
   children: ReadonlyMap<string, string> | undefined;
@@ -158,7 +158,7 @@ const TABLE: Readonly<Record<string, readonly [attributes: string, children: str
 };
 
 /** The element names of test assertions. Their attributes are only checked when the test runs. */
-export const ASSERTIONS: ReadonlySet<string> = new Set(
+export const TEST_ASSERTION_NAMES: ReadonlySet<string> = new Set(
   (
     'has_text not_has_text has_text_matching has_line has_line_matching has_n_lines has_n_columns has_size ' +
     'attribute_is attribute_matches element_text element_text_is element_text_matches has_element_with_path ' +
@@ -169,7 +169,7 @@ export const ASSERTIONS: ReadonlySet<string> = new Set(
   ).split(' '),
 );
 
-export const KINDS: ReadonlyMap<string, Kind> = new Map(
+export const WRAPPER_ELEMENT_SCHEMAS: ReadonlyMap<string, XmlElementSchema> = new Map(
   Object.entries(TABLE).map(([name, [attributes, children]]) => [
     name,
     { attributes: new Set(attributes.split(' ').filter(Boolean)), children: childrenOf(children) },

@@ -1,27 +1,27 @@
 /** Lints a wrapper for unknown or missing elements and attributes. */
-import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
+import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { compareProfiles, NEWEST_PROFILE, OLDEST_PROFILE, PROFILE_CHANGES } from '../wrapper/profile.js';
-import { element, elements, isElement, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
-import type { Findings } from './finding.js';
-import { ASSERTIONS, KINDS } from './schema.js';
+import { childElement, childElements, elementText, isElement, type XmlElement } from '../wrapper/wrapper-xml.js';
+import type { LintFindingCollector } from './finding.js';
+import { TEST_ASSERTION_NAMES, WRAPPER_ELEMENT_SCHEMAS } from './schema.js';
 
 /** Profiles older than this are reported, because they enable surprising legacy behaviour. */
 const RECENT_PROFILE = '20.09';
 const TOKEN = /@[A-Z][A-Z0-9_]{1,60}@/;
 
-export function lintStructure(root: XmlElement, findings: Findings): void {
+export function lintStructure(root: XmlElement, findings: LintFindingCollector): void {
   walk(root, 'tool', findings);
   lintHead(root, findings);
   lintTokens(root, findings);
 }
 
-function walk(given: XmlElement, kindName: string, findings: Findings): void {
-  const kind = KINDS.get(kindName);
+function walk(given: XmlElement, kindName: string, findings: LintFindingCollector): void {
+  const kind = WRAPPER_ELEMENT_SCHEMAS.get(kindName);
   if (!kind) return;
   for (const name of Object.keys(given.attributes)) {
     if (kind.attributes.has(name) || kind.attributes.has('*') || name.startsWith('xmlns') || name.startsWith('xml:'))
       continue;
-    const near = nearMiss(name, kind.attributes);
+    const near = findClosestName(name, kind.attributes);
     findings.add(
       'warning',
       'unknown-attribute',
@@ -30,7 +30,7 @@ function walk(given: XmlElement, kindName: string, findings: Findings): void {
       near === undefined ? 'Remove the attribute.' : `Did you mean ${near}=?`,
     );
   }
-  for (const child of elements(given)) {
+  for (const child of childElements(given)) {
     if (kindName === 'assertions') {
       lintAssertion(child, findings);
       continue;
@@ -41,7 +41,7 @@ function walk(given: XmlElement, kindName: string, findings: Findings): void {
     else if (child.name === 'yield') {
       findings.add('info', 'empty-yield', child, '<yield> is outside a macro', 'Remove the <yield>.');
     } else {
-      const near = nearMiss(child.name, kind.children.keys());
+      const near = findClosestName(child.name, kind.children.keys());
       findings.add(
         'warning',
         'unknown-element',
@@ -53,9 +53,9 @@ function walk(given: XmlElement, kindName: string, findings: Findings): void {
   }
 }
 
-function lintAssertion(given: XmlElement, findings: Findings): void {
-  if (!ASSERTIONS.has(given.name)) {
-    const near = nearMiss(given.name, ASSERTIONS);
+function lintAssertion(given: XmlElement, findings: LintFindingCollector): void {
+  if (!TEST_ASSERTION_NAMES.has(given.name)) {
+    const near = findClosestName(given.name, TEST_ASSERTION_NAMES);
     findings.add(
       'warning',
       'unknown-assertion',
@@ -64,10 +64,10 @@ function lintAssertion(given: XmlElement, findings: Findings): void {
       near === undefined ? 'Use one of has_text, has_line, has_n_lines, has_size, …' : `Write <${near}>.`,
     );
   }
-  for (const child of elements(given)) lintAssertion(child, findings);
+  for (const child of childElements(given)) lintAssertion(child, findings);
 }
 
-function lintHead(root: XmlElement, findings: Findings): void {
+function lintHead(root: XmlElement, findings: LintFindingCollector): void {
   const { id, name, version, profile } = root.attributes;
   const missing = (level: 'error' | 'warning', what: string, mend: string) =>
     findings.add(level, `no-${what.replace(/[<>]/g, '')}`, root, `the tool has no ${what}`, mend);
@@ -79,25 +79,25 @@ function lintHead(root: XmlElement, findings: Findings): void {
     const isLoaded = isOlder(profile, '16.04');
     missing(isLoaded ? 'warning' : 'error', 'version', 'Add a version, such as version="1.0+galaxy0".');
   }
-  if (!element(root, 'command') && root.attributes.tool_type === undefined) {
+  if (!childElement(root, 'command') && root.attributes.tool_type === undefined) {
     missing('error', '<command>', 'Add a <command> with the command line to run.');
   }
-  if (textOf(element(root, 'description')).trim() === '')
+  if (elementText(childElement(root, 'description')).trim() === '')
     missing('warning', '<description>', 'Add a short <description> of what the tool does.');
-  if (textOf(element(root, 'help')).trim() === '')
+  if (elementText(childElement(root, 'help')).trim() === '')
     missing('warning', '<help>', 'Add a <help> that describes the tool, its inputs and its outputs.');
   // Data source tools need no tests, because their data comes from an external site.
   if (
     !['node', 'data_source'].includes(root.attributes.tool_type ?? '') &&
-    elements(element(root, 'tests'), 'test').length === 0
+    childElements(childElement(root, 'tests'), 'test').length === 0
   )
     missing('warning', '<tests>', 'Add a <test> to verify that the tool works.');
-  if (root.attributes.tool_type !== 'node' && elements(element(root, 'citations'), 'citation').length === 0)
+  if (root.attributes.tool_type !== 'node' && childElements(childElement(root, 'citations'), 'citation').length === 0)
     missing('warning', '<citations>', 'Add a citation, such as <citation type="doi">.');
-  if (!element(root, 'outputs')) missing('warning', '<outputs>', "Declare the tool's results in <outputs>.");
+  if (!childElement(root, 'outputs')) missing('warning', '<outputs>', "Declare the tool's results in <outputs>.");
   lintProfile(root, profile, findings);
-  for (const child of new Set(elements(root).map((one) => one.name))) {
-    const [, second] = elements(root, child);
+  for (const child of new Set(childElements(root).map((one) => one.name))) {
+    const [, second] = childElements(root, child);
     if (second && child !== 'macros' && child !== 'stdio') {
       findings.add(
         'warning',
@@ -116,7 +116,7 @@ function isOlder(profile: string | undefined, since: string): boolean {
   return /^\d+(?:\.\d+)+$/.test(written) && compareProfiles(written, since) < 0;
 }
 
-function lintProfile(root: XmlElement, profile: string | undefined, findings: Findings): void {
+function lintProfile(root: XmlElement, profile: string | undefined, findings: LintFindingCollector): void {
   const written = profile ?? OLDEST_PROFILE;
   if (!/^\d+(?:\.\d+)+$/.test(written)) return;
   if (compareProfiles(written, RECENT_PROFILE) >= 0) return;
@@ -133,7 +133,7 @@ function lintProfile(root: XmlElement, profile: string | undefined, findings: Fi
 }
 
 /** Warns about tokens such as `@VERSION@` that no `<token>` defines. */
-function lintTokens(root: XmlElement, findings: Findings): void {
+function lintTokens(root: XmlElement, findings: LintFindingCollector): void {
   const visit = (node: XmlElement, inTests: boolean): void => {
     const report = (text: string, line: number, file: string) => {
       const found = TOKEN.exec(text)?.[0];

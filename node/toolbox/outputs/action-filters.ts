@@ -1,16 +1,16 @@
 /** The `<filter>` elements of an output action. Each turns the rows of an `<option>` into other rows. */
 import { parseInteger } from '../cheetah/numbers.js';
-import { BoundedPattern, Effort, PatternExhausted, PatternRefused } from '../cheetah/pattern.js';
-import { Input } from '../cheetah/regex-machine.js';
+import { InvalidPatternError, PatternStepLimitError, StepBudget, StepLimitedRegex } from '../cheetah/pattern.js';
+import { RegexInput } from '../cheetah/regex-machine.js';
 import { TemplateError } from '../cheetah/template.js';
-import { malformed, unsupported } from '../errors.js';
-import { pythonPattern } from '../parameters/python-pattern.js';
-import { flag, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
+import { compilePythonPattern } from '../parameters/python-pattern.js';
+import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
-export type Rows = readonly (readonly string[])[];
+export type ActionOptionRows = readonly (readonly string[])[];
 /** Returns the text of a parameter, or of an attribute of its dataset. */
 type Lookup = (name: string, attribute?: string) => string | undefined;
-export type ActionFilter = (rows: Rows, lookup: Lookup) => Rows;
+export type ActionFilter = (rows: ActionOptionRows, lookup: Lookup) => ActionOptionRows;
 type Cell = string | number;
 
 /** Maximum number of rows from a splitter filter, whose input may be user-supplied text. */
@@ -18,7 +18,7 @@ const ROWS_MAX = 100_000;
 const SEARCH_STEPS_MAX = 1_000_000;
 
 export function parseActionFilter(given: XmlElement): ActionFilter {
-  if (given.name !== 'filter') throw unsupported(`<${given.name}> in an <option>`, given);
+  if (given.name !== 'filter') throw unsupportedFeatureError(`<${given.name}> in an <option>`, given);
   const { attributes } = given;
   const { type = '', ref = '', value, name = '' } = attributes;
   const column = parseColumn(given, 'column');
@@ -32,20 +32,20 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
       });
   switch (type) {
     case 'param_value':
-      if (attributes.compare === 're_search' && value !== undefined) pythonPattern(value, given);
+      if (attributes.compare === 're_search' && value !== undefined) compilePythonPattern(value, given);
       return createComparisonFilter(given, (lookup) => (ref ? lookup(ref, attributes.param_attribute) : value));
     case 'metadata_value':
-      if (!ref || !name) throw malformed('the filter "metadata_value" needs ref and name', given);
+      if (!ref || !name) throw invalidWrapperError('the filter "metadata_value" needs ref and name', given);
       return createComparisonFilter(given, (lookup) => lookup(ref, `metadata.${name}`) ?? 'None');
     case 'boolean': {
-      if (column === undefined) throw malformed('the filter "boolean" needs a column', given);
-      const keep = flag(attributes.keep, true);
+      if (column === undefined) throw invalidWrapperError('the filter "boolean" needs a column', given);
+      const keep = parseXmlBoolean(attributes.keep, true);
       return (rows) => rows.filter((row) => Boolean(cast(row.at(column), attributes.cast)) === keep);
     }
     case 'insert_column':
       return (rows, lookup) => {
         const text = (ref ? lookup(ref) : value) ?? '';
-        const counts = flag(attributes.iterate, false);
+        const counts = parseXmlBoolean(attributes.iterate, false);
         return rows.map((row, index) =>
           row.toSpliced(column ?? row.length, 0, counts ? String(Number(text) + index) : text),
         );
@@ -58,7 +58,7 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
     }
     case 'string_function': {
       const change = FUNCTIONS.get(name);
-      if (!change) throw unsupported(`the string function "${name}"`, given);
+      if (!change) throw unsupportedFeatureError(`the string function "${name}"`, given);
       return each(change);
     }
     case 'multiple_splitter':
@@ -72,7 +72,7 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
         });
       };
     default:
-      throw unsupported(`the filter "${type}" in an <option>`, given);
+      throw unsupportedFeatureError(`the filter "${type}" in an <option>`, given);
   }
 }
 
@@ -83,7 +83,8 @@ function limitError(limit: string, { file, line }: XmlElement): TemplateError {
 function parseColumn(given: XmlElement, attribute: string): number | undefined {
   const written = given.attributes[attribute];
   if (written === undefined) return undefined;
-  if (!Number.isInteger(Number(written))) throw malformed(`${attribute}="${written}" is not an integer`, given);
+  if (!Number.isInteger(Number(written)))
+    throw invalidWrapperError(`${attribute}="${written}" is not an integer`, given);
   return Number(written);
 }
 
@@ -97,10 +98,10 @@ function operand(given: XmlElement, side: 'old' | 'new'): (row: readonly string[
 function createComparisonFilter(given: XmlElement, wantedOf: (lookup: Lookup) => string | undefined): ActionFilter {
   const { type, compare = 'eq', cast: castType } = given.attributes;
   const column = parseColumn(given, 'column');
-  if (column === undefined) throw malformed(`the filter "${type}" needs a column`, given);
+  if (column === undefined) throw invalidWrapperError(`the filter "${type}" needs a column`, given);
   const comparison = COMPARISONS.get(compare);
-  if (!comparison) throw unsupported(`the filter "${type}" with compare="${compare}"`, given);
-  const keep = flag(given.attributes.keep, true);
+  if (!comparison) throw unsupportedFeatureError(`the filter "${type}" with compare="${compare}"`, given);
+  const keep = parseXmlBoolean(given.attributes.keep, true);
   return (rows, lookup) => {
     const wanted = cast(wantedOf(lookup), castType);
     if (wanted === undefined) return [];
@@ -111,8 +112,8 @@ function createComparisonFilter(given: XmlElement, wantedOf: (lookup: Lookup) =>
         return cell !== undefined && test(cell) === keep;
       });
     } catch (error) {
-      if (error instanceof PatternRefused) return [];
-      throw error instanceof PatternExhausted ? limitError(`${SEARCH_STEPS_MAX} steps`, given) : error;
+      if (error instanceof InvalidPatternError) return [];
+      throw error instanceof PatternStepLimitError ? limitError(`${SEARCH_STEPS_MAX} steps`, given) : error;
     }
   };
 }
@@ -139,9 +140,9 @@ const COMPARISONS = new Map<string, (wanted: Cell) => (cell: Cell) => boolean>([
   [
     're_search',
     (wanted) => {
-      const pattern = new BoundedPattern(String(wanted));
-      const effort = new Effort(SEARCH_STEPS_MAX);
-      return (cell) => pattern.isIn(new Input(String(cell)), effort);
+      const pattern = new StepLimitedRegex(String(wanted));
+      const effort = new StepBudget(SEARCH_STEPS_MAX);
+      return (cell) => pattern.isIn(new RegexInput(String(cell)), effort);
     },
   ],
 ]);

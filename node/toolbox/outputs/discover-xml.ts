@@ -1,9 +1,9 @@
 /** Parses `<discover_datasets>` into a rule that the runner applies to the tool's output files. */
 import { isAbsolute } from 'node:path';
-import { malformed, unsupported } from '../errors.js';
-import { pythonPattern } from '../parameters/python-pattern.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
+import { compilePythonPattern } from '../parameters/python-pattern.js';
 import type { DiscoverRule } from '../tool.js';
-import { flag, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 /** Galaxy's predefined discovery patterns, by name. */
 const NAMED_PATTERNS: Readonly<Record<string, string>> = {
@@ -19,27 +19,28 @@ const INPUT_BUILD = '__input__';
 /** Syntax of Galaxy's `sort_by` attribute, such as `reverse_numeric_name`. */
 const SORT = /^(reverse_)?(?:(lexical|numeric)_)?(filename|name|designation|dbkey|ext)$/;
 
-export function parseDiscover(given: XmlElement, outer: { format: string }): DiscoverRule {
+export function parseDiscoverDatasets(given: XmlElement, outer: { format: string }): DiscoverRule {
   const { attributes } = given;
-  const fromProvidedMetadata = flag(attributes.from_provided_metadata, false);
+  const fromProvidedMetadata = parseXmlBoolean(attributes.from_provided_metadata, false);
   const written = attributes.pattern ?? '__default__';
   const pattern = NAMED_PATTERNS[written] ?? written;
-  if (/^__\w+__$/.test(pattern)) throw unsupported(`the pattern "${pattern}" of <discover_datasets>`, given);
+  if (/^__\w+__$/.test(pattern))
+    throw unsupportedFeatureError(`the pattern "${pattern}" of <discover_datasets>`, given);
   // Only validate the pattern here; the runner compiles it again with the dataset id substituted.
-  pythonPattern(pattern, given);
+  compilePythonPattern(pattern, given);
   const directory = (attributes.directory ?? '').trim();
   if (isAbsolute(directory) || directory.split('/').includes('..')) {
-    throw malformed(`directory="${directory}" of <discover_datasets> is outside the working folder`, given);
+    throw invalidWrapperError(`directory="${directory}" of <discover_datasets> is outside the working folder`, given);
   }
   const [, reverse, how, key = 'filename'] = sortOf(attributes.sort_by ?? 'filename', given);
   return {
     pattern,
     directory,
-    recurse: flag(attributes.recurse, false),
-    matchRelativePath: flag(attributes.match_relative_path, false),
+    recurse: parseXmlBoolean(attributes.recurse, false),
+    matchRelativePath: parseXmlBoolean(attributes.match_relative_path, false),
     format: (attributes.format ?? attributes.ext ?? outer.format).trim(),
-    visible: flag(attributes.visible, false),
-    assignPrimary: flag(attributes.assign_primary_output, false),
+    visible: parseXmlBoolean(attributes.visible, false),
+    assignPrimary: parseXmlBoolean(attributes.assign_primary_output, false),
     sortBy: key as DiscoverRule['sortBy'],
     sortReverse: reverse !== undefined,
     sortNumeric: how === 'numeric',
@@ -50,6 +51,6 @@ export function parseDiscover(given: XmlElement, outer: { format: string }): Dis
 
 function sortOf(text: string, given: XmlElement): RegExpExecArray {
   const found = SORT.exec(text.trim());
-  if (!found) throw malformed(`sort_by="${text}" of <discover_datasets> is not valid`, given);
+  if (!found) throw invalidWrapperError(`sort_by="${text}" of <discover_datasets> is not valid`, given);
   return found;
 }

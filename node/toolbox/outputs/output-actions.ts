@@ -4,18 +4,18 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { metadataOf } from '../../../protocol/account/records.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { type RenderOptions, str, type Template } from '../cheetah/template.js';
-import { Dict, type Value } from '../cheetah/values.js';
-import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
-import { malformed, unsupported } from '../errors.js';
-import { isObject, readReferences } from '../parameters/data-reference.js';
-import { collectionOf, datasetsIn, within } from '../parameters/scope.js';
-import { type Accepts, DatasetValue } from '../rendering/template-values.js';
+import { Dict, type PyValue } from '../cheetah/values.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
+import { isObject, parseDataReferences } from '../parameters/data-reference.js';
+import { followStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
+import { DatasetValue, type DatatypeMatcher } from '../rendering/template-values.js';
 import type { ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
-import { type Rendering, templateAt } from '../wrapper/source-template.js';
-import { elements, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { type ActionFilter, parseActionFilter, type Rows } from './action-filters.js';
+import { compileAttributeTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
+import { childElements, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { type ActionFilter, type ActionOptionRows, parseActionFilter } from './action-filters.js';
 
 export type OutputAction =
   | {
@@ -44,17 +44,17 @@ interface ActionOption {
   filters: ActionFilter[];
 }
 
-export interface ActionFacts {
+export interface OutputActionContext {
   job: ExpandedJob;
   context: ToolContext;
-  accepts: Accepts;
+  accepts: DatatypeMatcher;
   /** Resource limits for rendering the actions' templates. */
   bounds?: RenderOptions;
   /** The output with its datatype before the actions; a `<conditional>` may test it. */
   output?: { name: string; extension: string };
 }
 
-export interface ActionsResult {
+export interface OutputActionsResult {
   format: string | undefined;
   genomeBuild: string | undefined;
   metadata: JsonObject;
@@ -62,43 +62,44 @@ export interface ActionsResult {
 
 const DEPTH_MAX = 20;
 
-export function parseActions(parent: XmlElement, rendering: Rendering, depth = 0): OutputAction[] {
-  if (depth > DEPTH_MAX) throw malformed('<actions> are nested too deeply', parent);
-  return elements(parent).map((child) => {
+export function parseOutputActions(parent: XmlElement, rendering: WrapperTemplateOptions, depth = 0): OutputAction[] {
+  if (depth > DEPTH_MAX) throw invalidWrapperError('<actions> are nested too deeply', parent);
+  return childElements(parent).map((child) => {
     if (child.name === 'action') return parseAction(child, rendering);
     if (child.name === 'conditional') return parseCase(child, rendering, depth);
-    throw unsupported(`<${child.name}> in <actions>`, child);
+    throw unsupportedFeatureError(`<${child.name}> in <actions>`, child);
   });
 }
 
-function parseAction(given: XmlElement, rendering: Rendering): OutputAction {
+function parseAction(given: XmlElement, rendering: WrapperTemplateOptions): OutputAction {
   const { type, name = '', default: otherwise } = given.attributes;
-  if (type !== 'metadata' && type !== 'format') throw unsupported(`the action "${type ?? ''}"`, given);
-  if (type === 'metadata' && name === '') throw malformed('a metadata <action> has no name', given);
-  const [option, more] = elements(given);
-  if (more) throw malformed('an <action> has more than one <option>', more);
-  if (option && option.name !== 'option') throw unsupported(`<${option.name}> in an <action>`, option);
+  if (type !== 'metadata' && type !== 'format') throw unsupportedFeatureError(`the action "${type ?? ''}"`, given);
+  if (type === 'metadata' && name === '') throw invalidWrapperError('a metadata <action> has no name', given);
+  const [option, more] = childElements(given);
+  if (more) throw invalidWrapperError('an <action> has more than one <option>', more);
+  if (option && option.name !== 'option') throw unsupportedFeatureError(`<${option.name}> in an <action>`, option);
   const place = { file: given.file, line: given.line };
   return {
     kind: 'set',
     what: type,
     name,
-    default: otherwise === undefined ? undefined : templateAt(otherwise, place, rendering),
+    default: otherwise === undefined ? undefined : compileAttributeTemplate(otherwise, place, rendering),
     option: option && option.attributes.type !== 'null_option' ? parseOption(option) : undefined,
   };
 }
 
-function parseCase(given: XmlElement, rendering: Rendering, depth: number): OutputAction {
+function parseCase(given: XmlElement, rendering: WrapperTemplateOptions, depth: number): OutputAction {
   const { name } = given.attributes;
-  if (!name) throw malformed('a <conditional> in <actions> has no name', given);
-  const whens = elements(given).map((when): ActionWhen => {
-    if (when.name !== 'when') throw unsupported(`<${when.name}> in a <conditional> of <actions>`, when);
+  if (!name) throw invalidWrapperError('a <conditional> in <actions> has no name', given);
+  const whens = childElements(given).map((when): ActionWhen => {
+    if (when.name !== 'when') throw unsupportedFeatureError(`<${when.name}> in a <conditional> of <actions>`, when);
     const { value, datatype_isinstance: datatype } = when.attributes;
-    if (value === undefined && datatype === undefined) throw malformed('a <when> in <actions> has no value', when);
+    if (value === undefined && datatype === undefined)
+      throw invalidWrapperError('a <when> in <actions> has no value', when);
     return {
       value,
       datatype: datatype?.split(',').map((one) => one.trim()),
-      actions: parseActions(when, rendering, depth + 1),
+      actions: parseOutputActions(when, rendering, depth + 1),
     };
   });
   return { kind: 'case', parameter: name, whens };
@@ -108,9 +109,9 @@ function parseOption(given: XmlElement): ActionOption {
   const { type, name = '', param_attribute: attribute, column, offset } = given.attributes;
   const numbers = { column: Number(column ?? 0), offset: Number(offset ?? -1) };
   if (!Number.isInteger(numbers.column) || !Number.isInteger(numbers.offset)) {
-    throw malformed('column and offset of an <option> must be integers', given);
+    throw invalidWrapperError('column and offset of an <option> must be integers', given);
   }
-  const filters = elements(given).map(parseActionFilter);
+  const filters = childElements(given).map(parseActionFilter);
   switch (type) {
     case 'from_param':
       return { source: { from: 'param', name, attribute }, ...numbers, filters };
@@ -119,7 +120,7 @@ function parseOption(given: XmlElement): ActionOption {
     case 'from_data_table':
       return { source: { from: 'table', name }, ...numbers, filters };
     default:
-      throw unsupported(`<option type="${type ?? ''}"> in an <action>`, given);
+      throw unsupportedFeatureError(`<option type="${type ?? ''}"> in an <action>`, given);
   }
 }
 
@@ -127,18 +128,18 @@ function parseOption(given: XmlElement): ActionOption {
  * Runs output actions in order; later ones override earlier ones. `names` supplies the variables for `default`
  * templates.
  */
-export function runActions(
+export function runOutputActions(
   actions: readonly OutputAction[],
-  actionContext: ActionFacts,
-  names: () => Map<string, Value>,
-  into: ActionsResult = { format: undefined, genomeBuild: undefined, metadata: {} },
-): ActionsResult {
+  actionContext: OutputActionContext,
+  names: () => Map<string, PyValue>,
+  into: OutputActionsResult = { format: undefined, genomeBuild: undefined, metadata: {} },
+): OutputActionsResult {
   for (const action of actions) {
     if (action.kind === 'case') {
       // Apply every matching case: a dataset can be an instance of several datatypes.
       for (const when of action.whens) {
         if (matchesWhen(when, action.parameter, actionContext, names, into.format))
-          runActions(when.actions, actionContext, names, into);
+          runOutputActions(when.actions, actionContext, names, into);
       }
       continue;
     }
@@ -156,18 +157,18 @@ export function runActions(
 function matchesWhen(
   when: ActionWhen,
   parameter: string,
-  actionContext: ActionFacts,
-  names: () => Map<string, Value>,
+  actionContext: OutputActionContext,
+  names: () => Map<string, PyValue>,
   format: string | undefined,
 ): boolean {
   if (when.datatype !== undefined) {
     if (parameter === actionContext.output?.name)
       return actionContext.accepts(when.datatype, format ?? actionContext.output.extension);
     const dataset = datasetNamed(parameter, actionContext);
-    return dataset !== undefined && actionContext.accepts(when.datatype, extensionOf(dataset));
+    return dataset !== undefined && actionContext.accepts(when.datatype, getEffectiveExtension(dataset));
   }
   if (booleanText(parameter, actionContext, names) === when.value) return true;
-  const current = stateAt(parameter, actionContext.job.state);
+  const current = getStateValueAtPath(parameter, actionContext.job.state);
   const text = pythonText(current);
   // Old wrappers spell booleans as in Python (`True`), newer ones as in XML (`true`).
   return text === when.value || (typeof current === 'boolean' && String(current) === when.value?.toLowerCase());
@@ -175,14 +176,14 @@ function matchesWhen(
 
 function optionValue(
   option: ActionOption,
-  actionContext: ActionFacts,
-  names: () => Map<string, Value>,
+  actionContext: OutputActionContext,
+  names: () => Map<string, PyValue>,
 ): string | undefined {
   const { source } = option;
   const { tables } = actionContext.context;
   const lookup = (name: string, attribute?: string) =>
     (attribute ? undefined : booleanText(name, actionContext, names)) ?? namedValue(name, attribute, actionContext);
-  let rows: Rows;
+  let rows: ActionOptionRows;
   if (source.from === 'table') rows = tables?.table(source.name)?.rows ?? [];
   else if (source.from === 'file') rows = tables?.file?.(source.name, source.separator) ?? [];
   else {
@@ -194,8 +195,12 @@ function optionValue(
 }
 
 /** Returns a boolean parameter's `truevalue` or `falsevalue`, as templates see it. Undefined for other types. */
-function booleanText(path: string, { job }: ActionFacts, names: () => Map<string, Value>): string | undefined {
-  if (typeof stateAt(path, job.state) !== 'boolean') return undefined;
+function booleanText(
+  path: string,
+  { job }: OutputActionContext,
+  names: () => Map<string, PyValue>,
+): string | undefined {
+  if (typeof getStateValueAtPath(path, job.state) !== 'boolean') return undefined;
   const [first = '', ...rest] = path.split(/[.|]/);
   let value = names().get(first);
   for (const key of rest) value = value instanceof Dict ? value.get(key) : undefined;
@@ -203,8 +208,12 @@ function booleanText(path: string, { job }: ActionFacts, names: () => Map<string
 }
 
 /** Returns a parameter's value as text, or an attribute of its dataset. */
-function namedValue(name: string, attribute: string | undefined, actionContext: ActionFacts): string | undefined {
-  const current = stateAt(name, actionContext.job.state);
+function namedValue(
+  name: string,
+  attribute: string | undefined,
+  actionContext: OutputActionContext,
+): string | undefined {
+  const current = getStateValueAtPath(name, actionContext.job.state);
   const { value, left } = descend(current, attribute === undefined ? [] : attribute.split('.'));
   if (left.length === 0) return value === undefined || value === null ? undefined : pythonText(value);
   // A path such as `forward.ext` names an attribute of a collection element.
@@ -228,44 +237,44 @@ function descend(
     const key = path[at] ?? '';
     if (Array.isArray(value) && (key === 'first' || /^\d+$/.test(key)))
       value = value[key === 'first' ? 0 : Number(key)];
-    else if (isObject(value) && !('references' in readReferences(value)) && Object.hasOwn(value, key))
+    else if (isObject(value) && !('references' in parseDataReferences(value)) && Object.hasOwn(value, key))
       value = value[key];
     else break;
   }
   return { value, left: path.slice(at) };
 }
 
-function attributeOf(dataset: ToolDataset, attribute: string, actionContext: ActionFacts): string | undefined {
-  if (attribute === 'dbkey' || attribute === 'metadata.dbkey') return genomeBuildOf(dataset);
+function attributeOf(dataset: ToolDataset, attribute: string, actionContext: OutputActionContext): string | undefined {
+  if (attribute === 'dbkey' || attribute === 'metadata.dbkey') return getEffectiveGenomeBuild(dataset);
   const value = new DatasetValue(dataset, '', undefined, actionContext.accepts, (text) => text);
   const direct = attribute.startsWith('metadata.') ? undefined : value.attribute(attribute);
   if (direct !== undefined && direct !== null) return String(direct);
-  const metadata = metadataOf(dataset.content, dataset.record)[attribute.replace(/^metadata\./, '')];
+  const metadata = getMergedMetadata(dataset.content, dataset.record)[attribute.replace(/^metadata\./, '')];
   return metadata === undefined ? undefined : pythonText(metadata);
 }
 
 /** Returns the value in a tool state at a path such as `a|b_0|c` or `a.b_0.c`. */
-export function stateAt(path: string, state: JsonObject): JsonValue | undefined {
-  return within(state, path.split(/[.|]/));
+export function getStateValueAtPath(path: string, state: JsonObject): JsonValue | undefined {
+  return followStatePath(state, path.split(/[.|]/));
 }
 
 /** Returns a parameter's first dataset, looking inside collections too. */
-function datasetNamed(name: string, actionContext: ActionFacts): ToolDataset | undefined {
-  return datasetOf(stateAt(name, actionContext.job.state), actionContext);
+function datasetNamed(name: string, actionContext: OutputActionContext): ToolDataset | undefined {
+  return datasetOf(getStateValueAtPath(name, actionContext.job.state), actionContext);
 }
 
-function datasetOf(current: JsonValue | undefined, { context }: ActionFacts): ToolDataset | undefined {
-  return isObject(current) || Array.isArray(current) ? datasetsIn(current, context)[0] : undefined;
+function datasetOf(current: JsonValue | undefined, { context }: OutputActionContext): ToolDataset | undefined {
+  return isObject(current) || Array.isArray(current) ? resolveParameterDatasets(current, context)[0] : undefined;
 }
 
 function elementNamed(
   current: JsonValue | undefined,
   identifier: string,
-  { context }: ActionFacts,
+  { context }: OutputActionContext,
 ): ToolDataset | undefined {
-  const read = isObject(current) ? readReferences(current) : undefined;
+  const read = isObject(current) ? parseDataReferences(current) : undefined;
   const [reference] = read && 'references' in read ? read.references : [];
-  const elements = (reference && collectionOf(reference, context)?.elements) ?? [];
+  const elements = (reference && resolveCollectionReference(reference, context)?.elements) ?? [];
   return elements.find((element) => element.identifier === identifier)?.dataset;
 }
 

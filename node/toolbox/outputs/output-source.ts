@@ -10,7 +10,7 @@ export interface SourceCollection {
 }
 
 /** Returns the input dataset or collection element that `source` names. Defaults to a collection's first element. */
-export function datasetAt(source: string, job: ExpandedJob, context: ToolContext): ToolDataset | undefined {
+export function findSourceDataset(source: string, job: ExpandedJob, context: ToolContext): ToolDataset | undefined {
   const { name, keys } = split(source);
   const [first, ...more] = references(name, job);
   if (!first) return undefined;
@@ -19,19 +19,23 @@ export function datasetAt(source: string, job: ExpandedJob, context: ToolContext
     const at = typeof key === 'number' ? [first, ...more].at(key) : first;
     return context.dataset((at ?? first).id);
   }
-  const leaves = leavesOf(first.id, context);
+  const leaves = getInputCollectionLeaves(first.id, context);
   return (leaves.find(({ identifiers }) => matchesKeys(identifiers, keys)) ?? leaves[0])?.dataset;
 }
 
-export function collectionAt(source: string, job: ExpandedJob, context: ToolContext): SourceCollection | undefined {
+export function findSourceCollection(
+  source: string,
+  job: ExpandedJob,
+  context: ToolContext,
+): SourceCollection | undefined {
   const { name } = split(source);
   const [first] = references(name, job);
   const found = first?.kind === 'collection' ? context.collection(first.id) : undefined;
-  return found && { collectionType: found.collectionType, leaves: leavesOf(found.id, context) };
+  return found && { collectionType: found.collectionType, leaves: getInputCollectionLeaves(found.id, context) };
 }
 
 /** Lists a collection's datasets, each with its path of element identifiers. */
-export function leavesOf(id: string, context: ToolContext): SourceCollection['leaves'] {
+export function getInputCollectionLeaves(id: string, context: ToolContext): SourceCollection['leaves'] {
   const found = context.collection(id);
   return found ? flatten(found.tree ?? found.elements, []) : [];
 }

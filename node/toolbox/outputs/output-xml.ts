@@ -4,20 +4,24 @@ import { isAbsolute } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { CompiledExpression } from '../cheetah/template.js';
-import { malformed, unsupported } from '../errors.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { LoadedOutput } from '../loaded.js';
-import type { Note } from '../problem.js';
-import { expressionIn, type Rendering, templateAt } from '../wrapper/source-template.js';
-import { element, elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { parseDiscover } from './discover-xml.js';
-import { parseActions } from './output-actions.js';
+import type { WrapperWarning } from '../problem.js';
+import {
+  compileAttributeTemplate,
+  compileElementExpression,
+  type WrapperTemplateOptions,
+} from '../wrapper/source-template.js';
+import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { parseDiscoverDatasets } from './discover-xml.js';
+import { parseOutputActions } from './output-actions.js';
 
-export interface OutputOptions extends Rendering {
+export interface OutputParseOptions extends WrapperTemplateOptions {
   trimFromWorkDir: boolean;
   /** Whether outputs may be plain values, which only expression tools allow. */
   takesValues?: boolean;
   /** Collects warnings about invalid constructs that are ignored. */
-  notes?: Note[];
+  notes?: WrapperWarning[];
 }
 
 /** Attributes that elements inherit from their output collection. */
@@ -30,11 +34,12 @@ interface InheritedAttributes {
 const OUTPUTS_MAX = 1000;
 const NAME_CHARS_MAX = 200;
 
-export function parseOutputs(parent: XmlElement | undefined, options: OutputOptions): LoadedOutput[] {
-  const parsed = elements(parent).flatMap((child) => parseOutput(child, options) ?? []);
+export function parseOutputs(parent: XmlElement | undefined, options: OutputParseOptions): LoadedOutput[] {
+  const parsed = childElements(parent).flatMap((child) => parseOutput(child, options) ?? []);
   // If two outputs share a name, the later one wins, as in Galaxy.
   const outputs = [...new Map(parsed.map((output) => [output.name, output])).values()];
-  if (parent && outputs.length > OUTPUTS_MAX) throw malformed(`the tool has more than ${OUTPUTS_MAX} outputs`, parent);
+  if (parent && outputs.length > OUTPUTS_MAX)
+    throw invalidWrapperError(`the tool has more than ${OUTPUTS_MAX} outputs`, parent);
   return outputs;
 }
 
@@ -47,7 +52,7 @@ export function providedMetadataFile(parent: XmlElement | undefined): string {
 }
 
 /** Parses one child of `<outputs>`. Returns undefined for elements that Galaxy also ignores. */
-function parseOutput(child: XmlElement, options: OutputOptions): LoadedOutput | undefined {
+function parseOutput(child: XmlElement, options: OutputParseOptions): LoadedOutput | undefined {
   const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
   if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
     const output = { ...parseData(child, options, {}), from: child.attributes.from ?? outputName(child) };
@@ -55,15 +60,15 @@ function parseOutput(child: XmlElement, options: OutputOptions): LoadedOutput | 
   }
   if (kind === 'data') return parseData(child, options, {});
   if (kind === 'collection') return parseCollection(child, options);
-  if (child.name === 'output') throw unsupported(`<output type="${kind}">`, child);
+  if (child.name === 'output') throw unsupportedFeatureError(`<output type="${kind}">`, child);
   return undefined;
 }
 
-function parseData(child: XmlElement, options: OutputOptions, inherited: InheritedAttributes): LoadedOutput {
+function parseData(child: XmlElement, options: OutputParseOptions, inherited: InheritedAttributes): LoadedOutput {
   return { ...parseCommonSettings(child, options, inherited), name: outputName(child), kind: 'data', elements: [] };
 }
 
-function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutput {
+function parseCollection(child: XmlElement, options: OutputParseOptions): LoadedOutput {
   const { type, type_source: typeSource, structured_like: structuredLike } = child.attributes;
   const name = outputName(child);
   const base = parseCommonSettings(child, options, {});
@@ -72,18 +77,18 @@ function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutpu
     formatSource: base.formatSource,
     metadataSource: base.metadataSource,
   };
-  const members = elements(child, 'data').map((one) => parseElement(one, options, inherited));
+  const members = childElements(child, 'data').map((one) => parseElement(one, options, inherited));
   if (new Set(members.map((one) => one.name)).size < members.length) {
-    throw malformed(`two elements of ${name} have the same name`, child);
+    throw invalidWrapperError(`two elements of ${name} have the same name`, child);
   }
   if (type === undefined && typeSource === undefined && structuredLike === undefined) {
-    throw malformed(`the collection ${name} has neither type, type_source nor structured_like`, child);
+    throw invalidWrapperError(`the collection ${name} has neither type, type_source nor structured_like`, child);
   }
   if (
     type !== undefined &&
     !/^(?:list|paired|paired_or_unpaired|record)(?::(?:list|paired|paired_or_unpaired|record))*$/.test(type)
   ) {
-    throw malformed(`"${type}" is not a valid collection type`, child);
+    throw invalidWrapperError(`"${type}" is not a valid collection type`, child);
   }
   return {
     ...base,
@@ -97,10 +102,10 @@ function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutpu
 }
 
 /** Parses a static collection element. Its name need not be a Python identifier: `$pair['my.reads']` works. */
-function parseElement(child: XmlElement, options: OutputOptions, inherited: InheritedAttributes): LoadedOutput {
+function parseElement(child: XmlElement, options: OutputParseOptions, inherited: InheritedAttributes): LoadedOutput {
   const { name } = child.attributes;
   if (!name || name.length > NAME_CHARS_MAX || name.includes('/')) {
-    throw malformed(`"${name ?? ''}" is not a valid element name`, child);
+    throw invalidWrapperError(`"${name ?? ''}" is not a valid element name`, child);
   }
   return { ...parseCommonSettings(child, options, inherited), name, kind: 'data', elements: [] };
 }
@@ -111,14 +116,14 @@ function parseElement(child: XmlElement, options: OutputOptions, inherited: Inhe
 function outputName(child: XmlElement): string {
   const { name = '' } = child.attributes;
   const impossible = name === '' || name.length > NAME_CHARS_MAX || /[|/\\]/.test(name) || hasControlCharacters(name);
-  if (impossible || name === '__proto__') throw malformed(`"${name}" is not a valid output name`, child);
+  if (impossible || name === '__proto__') throw invalidWrapperError(`"${name}" is not a valid output name`, child);
   return name;
 }
 
 /** Parses the settings shared by dataset and collection outputs. */
 function parseCommonSettings(
   child: XmlElement,
-  { trimFromWorkDir, notes, ...rendering }: OutputOptions,
+  { trimFromWorkDir, notes, ...rendering }: OutputParseOptions,
   inherited: InheritedAttributes,
 ): Omit<LoadedOutput, 'name' | 'kind' | 'elements'> {
   const { label, default_identifier_source: defaultIdentifierSource } = child.attributes;
@@ -127,12 +132,12 @@ function parseCommonSettings(
   const written = child.attributes.from_work_dir;
   const fromWorkDir = trimFromWorkDir ? written?.trim() : written;
   if (fromWorkDir) checkInside(fromWorkDir, 'from_work_dir', child);
-  const format = flag(child.attributes.auto_format, false)
+  const format = parseXmlBoolean(child.attributes.auto_format, false)
     ? '_sniff_'
     : (child.attributes.format ?? child.attributes.ext ?? inherited.format ?? 'data').trim();
-  const filters = elements(child, 'filter').filter((filter) => textOf(filter).trim() !== '');
-  const changes = elements(child, 'change_format').flatMap((change) => elements(change, 'when'));
-  const labelText = label ?? (element(child, 'label') ? textOf(element(child, 'label')) : undefined);
+  const filters = childElements(child, 'filter').filter((filter) => elementText(filter).trim() !== '');
+  const changes = childElements(child, 'change_format').flatMap((change) => childElements(change, 'when'));
+  const labelText = label ?? (childElement(child, 'label') ? elementText(childElement(child, 'label')) : undefined);
   const { discover, refusal } = parseDiscoveryRules(child, format, filters.length > 0);
   return {
     format,
@@ -142,13 +147,15 @@ function parseCommonSettings(
     ...(labelText === undefined ? {} : { label: labelText }),
     ...(fromWorkDir ? { fromWorkDir } : {}),
     ...(defaultIdentifierSource === undefined ? {} : { defaultIdentifierSource }),
-    hidden: flag(child.attributes.hidden, false),
+    hidden: parseXmlBoolean(child.attributes.hidden, false),
     discover,
-    precreateFolder: flag(child.attributes.precreate_directory, false),
-    inheritFormat: flag(child.attributes.inherit_format, false),
-    actions: elements(child, 'actions').flatMap((one) => parseActions(one, rendering)),
+    precreateFolder: parseXmlBoolean(child.attributes.precreate_directory, false),
+    inheritFormat: parseXmlBoolean(child.attributes.inherit_format, false),
+    actions: childElements(child, 'actions').flatMap((one) => parseOutputActions(one, rendering)),
     labelTemplate:
-      labelText === undefined ? undefined : templateAt(labelText, { file: child.file, line: child.line }, rendering),
+      labelText === undefined
+        ? undefined
+        : compileAttributeTemplate(labelText, { file: child.file, line: child.line }, rendering),
     filterExpressions: filters.flatMap((filter) => compileFilter(filter, rendering.check, notes) ?? []),
     changeByValue: changes
       .filter((when) => when.attributes.input_dataset === undefined)
@@ -156,7 +163,7 @@ function parseCommonSettings(
         const input = required(when, 'input');
         const source = input.includes('$') ? input : `\${${input}}`;
         return {
-          input: templateAt(source, { file: when.file, line: when.line }, rendering),
+          input: compileAttributeTemplate(source, { file: when.file, line: when.line }, rendering),
           value: required(when, 'value'),
           format: required(when, 'format'),
         };
@@ -176,9 +183,13 @@ function parseCommonSettings(
  * Compiles an output filter. As in Galaxy, invalid Python is ignored and the output is created; unsupported Python
  * throws.
  */
-function compileFilter(filter: XmlElement, check: boolean, notes: Note[] = []): CompiledExpression | undefined {
+function compileFilter(
+  filter: XmlElement,
+  check: boolean,
+  notes: WrapperWarning[] = [],
+): CompiledExpression | undefined {
   try {
-    return expressionIn(filter, check);
+    return compileElementExpression(filter, check);
   } catch (error) {
     if (!isDomainError(error) || error.code !== 'toolbox/template') throw error;
     const message = `the output is always created, because its filter is not a valid expression: ${String(error.data.reason)}`;
@@ -190,13 +201,13 @@ function compileFilter(filter: XmlElement, check: boolean, notes: Note[] = []): 
 
 function checkInside(path: string, attribute: string, at: XmlElement): void {
   if (isAbsolute(path) || path.split('/').includes('..') || path.includes('\u0000')) {
-    throw malformed(`${attribute}="${path}" is outside the working folder`, at);
+    throw invalidWrapperError(`${attribute}="${path}" is outside the working folder`, at);
   }
 }
 
 function required(when: XmlElement, name: string): string {
   const value = when.attributes[name];
-  if (value === undefined) throw malformed(`a <when> in <change_format> has no ${name} attribute`, when);
+  if (value === undefined) throw invalidWrapperError(`a <when> in <change_format> has no ${name} attribute`, when);
   return value;
 }
 
@@ -210,7 +221,9 @@ function parseDiscoveryRules(
   isFiltered: boolean,
 ): Pick<LoadedOutput, 'discover' | 'refusal'> {
   try {
-    return { discover: elements(output, 'discover_datasets').map((one) => parseDiscover(one, { format })) };
+    return {
+      discover: childElements(output, 'discover_datasets').map((one) => parseDiscoverDatasets(one, { format })),
+    };
   } catch (error) {
     if (!isFiltered || !isDomainError(error, 'toolbox/unsupported')) throw error;
     return { discover: [], refusal: error };

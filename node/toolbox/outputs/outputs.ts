@@ -3,25 +3,25 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { metadataOf } from '../../../protocol/account/records.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Effort } from '../cheetah/pattern.js';
+import { StepBudget } from '../cheetah/pattern.js';
 import { type RenderOptions, type Template, TemplateError } from '../cheetah/template.js';
-import type { Value } from '../cheetah/values.js';
-import { truth } from '../cheetah/values.js';
-import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
-import { translated } from '../errors.js';
+import type { PyValue } from '../cheetah/values.js';
+import { isTruthy } from '../cheetah/values.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { translateTemplateErrors } from '../errors.js';
 import type { LoadedOutput, LoadedTool } from '../loaded.js';
 import { runOutputHooks } from '../rendering/code-hooks.js';
-import { datasetsOf, namesOf } from '../rendering/names.js';
-import { type Accepts, DatasetValue } from '../rendering/template-values.js';
+import { buildTemplateVariables, resolveJobDatasets } from '../rendering/names.js';
+import { DatasetValue, type DatatypeMatcher } from '../rendering/template-values.js';
 import type { DiscoverRule, ExpandedJob, OutputPlan, PlannedOutput, ToolContext, ToolDataset } from '../tool.js';
-import { type ActionsResult, runActions } from './output-actions.js';
-import { collectionAt, datasetAt } from './output-source.js';
+import { type OutputActionsResult, runOutputActions } from './output-actions.js';
+import { findSourceCollection, findSourceDataset } from './output-source.js';
 
-export interface PlanDeps {
+export interface OutputPlanDeps {
   context: ToolContext;
-  accepts: Accepts;
+  accepts: DatatypeMatcher;
   log: Logger;
   edamFormat?: (extension: string) => string | undefined;
 }
@@ -39,11 +39,11 @@ const STEPS_MAX = 100_000;
 const JOB_STEPS_MAX = 400_000;
 
 /** Returns Galaxy's output name for an element of an output collection. */
-export function partName(collection: string, identifiers: readonly string[]): string {
+export function getElementOutputName(collection: string, identifiers: readonly string[]): string {
   return [collection, ...identifiers].join('|__part__|');
 }
 
-export function planOutputs(tool: LoadedTool, job: ExpandedJob, deps: PlanDeps): OutputPlan {
+export function planOutputs(tool: LoadedTool, job: ExpandedJob, deps: OutputPlanDeps): OutputPlan {
   const planner = new Planner(tool, job, deps);
   const plan: OutputPlan = { outputs: [], collections: [] };
   for (const output of tool.outputs) {
@@ -59,22 +59,23 @@ export function planOutputs(tool: LoadedTool, job: ExpandedJob, deps: PlanDeps):
 type Unlabelled = Omit<PlannedOutput, 'label'>;
 
 class Planner {
-  private readonly labelNames: () => Map<string, Value>;
-  private readonly filterNames: () => Map<string, Value>;
+  private readonly labelNames: () => Map<string, PyValue>;
+  private readonly filterNames: () => Map<string, PyValue>;
   /** The genome build of the first input that has one, which outputs inherit by default. */
   private readonly genomeBuild: string | undefined;
-  private readonly bounds: RenderOptions = { stepsMax: STEPS_MAX, effort: new Effort(JOB_STEPS_MAX) };
+  private readonly bounds: RenderOptions = { stepsMax: STEPS_MAX, effort: new StepBudget(JOB_STEPS_MAX) };
 
   constructor(
     private readonly tool: LoadedTool,
     private readonly job: ExpandedJob,
-    private readonly deps: PlanDeps,
+    private readonly deps: OutputPlanDeps,
   ) {
-    const names = (purpose: 'label' | 'filter') => namesOf(tool, job, deps, { purpose, inputPath: () => '' });
+    const names = (purpose: 'label' | 'filter') =>
+      buildTemplateVariables(tool, job, deps, { purpose, inputPath: () => '' });
     this.labelNames = once(() => names('label'));
     this.filterNames = once(() => names('filter'));
-    this.genomeBuild = datasetsOf(job, deps.context)
-      .map(genomeBuildOf)
+    this.genomeBuild = resolveJobDatasets(job, deps.context)
+      .map(getEffectiveGenomeBuild)
       .find((build) => build !== '?');
   }
 
@@ -85,7 +86,7 @@ class Planner {
   keeps(output: LoadedOutput): boolean {
     const isKept = output.filterExpressions.every((filter) => {
       try {
-        return truth(filter.evaluate(this.filterNames(), this.bounds));
+        return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
       } catch (error) {
         rethrowLimitError(error);
         this.deps.log.debug({ tool: this.tool.id, output: output.name, error }, 'failed to evaluate an output filter');
@@ -125,7 +126,7 @@ class Planner {
       own,
       inheriting: (dataset) => ({
         ...own,
-        extension: format ?? extensionOf(dataset),
+        extension: format ?? getEffectiveExtension(dataset),
         genomeBuild: set.genomeBuild ?? this.build(output, dataset),
       }),
     };
@@ -134,8 +135,9 @@ class Planner {
   collection(output: LoadedOutput, plan: OutputPlan): void {
     const { context } = this.deps;
     const like =
-      output.structuredLike === undefined ? undefined : collectionAt(output.structuredLike, this.job, context);
-    const typeFrom = output.typeSource === undefined ? like : collectionAt(output.typeSource, this.job, context);
+      output.structuredLike === undefined ? undefined : findSourceCollection(output.structuredLike, this.job, context);
+    const typeFrom =
+      output.typeSource === undefined ? like : findSourceCollection(output.typeSource, this.job, context);
     const label = this.label(output);
     const extension = this.changedFormat(output) ?? this.baseFormat(output);
     plan.collections.push({
@@ -149,7 +151,7 @@ class Planner {
     });
     const part = (identifiers: string[], planned: Unlabelled): PlannedOutput => ({
       ...planned,
-      name: partName(output.name, identifiers),
+      name: getElementOutputName(output.name, identifiers),
       label: identifiers.at(-1) ?? planned.name,
       hidden: true,
       element: { collection: output.name, identifiers },
@@ -185,15 +187,15 @@ class Planner {
     if (format !== output.format) return format;
     const { structuredLike } = output;
     const isLike = output.inheritFormat && structuredLike !== undefined && output.formatSource === undefined;
-    const like = isLike ? collectionAt(structuredLike, this.job, this.deps.context)?.leaves[0] : undefined;
-    return like ? extensionOf(like.dataset) : this.baseFormat(output);
+    const like = isLike ? findSourceCollection(structuredLike, this.job, this.deps.context)?.leaves[0] : undefined;
+    return like ? getEffectiveExtension(like.dataset) : this.baseFormat(output);
   }
 
-  private actions(output: LoadedOutput, extension: string): ActionsResult {
+  private actions(output: LoadedOutput, extension: string): OutputActionsResult {
     const { context, accepts, log } = this.deps;
     try {
       const facts = { job: this.job, context, accepts, bounds: this.bounds, output: { name: output.name, extension } };
-      return runActions(output.actions, facts, this.labelNames);
+      return runOutputActions(output.actions, facts, this.labelNames);
     } catch (error) {
       rethrowLimitError(error);
       log.debug({ tool: this.tool.id, output: output.name, error }, 'failed to run output actions');
@@ -205,7 +207,9 @@ class Planner {
     const names = this.labelNames();
     const on = names.get('on_string');
     const plain = on === '' ? this.tool.name : `${this.tool.name} on ${String(on)}`;
-    const label = labelTemplate ? translated(false, () => labelTemplate.render(names, this.bounds)).trim() : plain;
+    const label = labelTemplate
+      ? translateTemplateErrors(false, () => labelTemplate.render(names, this.bounds)).trim()
+      : plain;
     return (label || plain).slice(0, LABEL_CHARS_MAX);
   }
 
@@ -214,7 +218,7 @@ class Planner {
     const { context, accepts } = this.deps;
     let format: string | undefined;
     for (const { input, attribute, value, format: other } of output.changeByDataset) {
-      const dataset = datasetAt(input, this.job, context);
+      const dataset = findSourceDataset(input, this.job, context);
       if (!dataset) continue;
       const actual = new DatasetValue(dataset, '', undefined, accepts).attribute(attribute);
       if (String(actual ?? '') === value) format = other;
@@ -241,30 +245,32 @@ class Planner {
 
   private baseFormat(output: LoadedOutput): string {
     const { context } = this.deps;
-    const source = output.formatSource === undefined ? undefined : datasetAt(output.formatSource, this.job, context);
-    if (source) return extensionOf(source);
+    const source =
+      output.formatSource === undefined ? undefined : findSourceDataset(output.formatSource, this.job, context);
+    if (source) return getEffectiveExtension(source);
     return output.format === 'input' ? this.firstFormat() : output.format;
   }
 
   private firstFormat(): string {
-    const [first] = datasetsOf(this.job, this.deps.context);
-    return first ? extensionOf(first) : 'data';
+    const [first] = resolveJobDatasets(this.job, this.deps.context);
+    return first ? getEffectiveExtension(first) : 'data';
   }
 
   /**
    * Copies an interval output's column assignments from its metadata source, since the content does not reveal them.
    */
   private intervalColumns({ metadataSource }: LoadedOutput, extension: string): JsonObject {
-    const source = extension === 'interval' && metadataSource && datasetAt(metadataSource, this.job, this.deps.context);
-    if (!source || !this.deps.accepts(['interval'], extensionOf(source))) return {};
-    const known = Object.entries(metadataOf(source.content, source.record));
+    const source =
+      extension === 'interval' && metadataSource && findSourceDataset(metadataSource, this.job, this.deps.context);
+    if (!source || !this.deps.accepts(['interval'], getEffectiveExtension(source))) return {};
+    const known = Object.entries(getMergedMetadata(source.content, source.record));
     return Object.fromEntries(known.filter(([name, column]) => name.endsWith('Col') && column));
   }
 
   private build(output: LoadedOutput, inherited: ToolDataset | undefined): string | undefined {
     const { metadataSource } = output;
-    const source = inherited ?? (metadataSource && datasetAt(metadataSource, this.job, this.deps.context));
-    const build = source ? genomeBuildOf(source) : '?';
+    const source = inherited ?? (metadataSource && findSourceDataset(metadataSource, this.job, this.deps.context));
+    const build = source ? getEffectiveGenomeBuild(source) : '?';
     return build === '?' ? this.genomeBuild : build;
   }
 }
@@ -274,7 +280,7 @@ class Planner {
  */
 function rethrowLimitError(error: unknown): void {
   if (!(error instanceof TemplateError) || error.fault !== 'limit') return;
-  translated(false, () => {
+  translateTemplateErrors(false, () => {
     throw error;
   });
 }

@@ -1,20 +1,20 @@
 /** Maps collection types to the types that tool parameters accept. */
 
-export function isSheetType(type: string): boolean {
+export function isSampleSheetType(type: string): boolean {
   return type === 'sample_sheet' || type.startsWith('sample_sheet:');
 }
 
 /** Converts a sample sheet collection type to the list type that tools see. */
-export function asList(type: string): string {
-  return isSheetType(type) ? type.replace('sample_sheet', 'list') : type;
+export function sampleSheetToListType(type: string): string {
+  return isSampleSheetType(type) ? type.replace('sample_sheet', 'list') : type;
 }
 
 /** The sample sheet type with the structure of a list type. Undefined if there is none: a sheet cannot hold lists. */
-export function asSheet(type: string): string | undefined {
+export function listToSampleSheetType(type: string): string | undefined {
   return /^list(?::paired(?:_or_unpaired)?)?$/.test(type) ? type.replace('list', 'sample_sheet') : undefined;
 }
 
 /** Expands declared collection types to all accepted ones: `paired_or_unpaired` also accepts `paired`. */
-export function fittingTypes(declared: readonly string[] = []): string[] {
+export function getAcceptedCollectionTypes(declared: readonly string[] = []): string[] {
   return [...new Set(declared.flatMap((type) => [type, type.replace(/paired_or_unpaired$/, 'paired')]))];
 }

@@ -3,27 +3,27 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { FindConverter } from '../conversions.js';
-import { extensionOf } from '../dataset-facts.js';
+import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolCollection, ToolDataset } from '../tool.js';
-import { fittingTypes } from './collection-type.js';
-import { choicesOf, datasetTexts, type OptionSource } from './dynamic-options.js';
-import { CHOICES_MAX } from './option-model.js';
+import { getAcceptedCollectionTypes } from './collection-type.js';
+import { getDatasetAttributeValues, getSelectChoices, type OptionSource } from './dynamic-options.js';
+import { FORM_DATASET_CHOICES_MAX } from './option-model.js';
 
 /** Dependencies for checking whether a parameter accepts a datatype, directly or after conversion. */
-export interface Fitting {
+export interface DatatypeMatchDeps {
   datatypes: Pick<Datatypes, 'accepts'>;
   converterFor: FindConverter;
 }
 
 /** Builds the form option for a dataset. `as` is the datatype that it would be converted to. */
-export function datasetChoice({ record, hid }: ToolDataset, as?: string): JsonObject {
+export function toDatasetFormOption({ record, hid }: ToolDataset, as?: string): JsonObject {
   const name = as === undefined ? record.name : `${record.name} (as ${as})`;
   return { id: record.id, hid, name, tags: [...(record.tags ?? [])], src: 'hda', keep: false };
 }
 
 /** Builds the form option for a collection. `mapOver` is the subcollection type that each job would receive. */
-export function collectionChoice(
+export function toCollectionFormOption(
   { id, hid, name, tags }: Pick<ToolCollection, 'id' | 'hid' | 'name' | 'tags'>,
   mapOver: string | null,
   src: 'hdca' | 'dce' = 'hdca',
@@ -31,37 +31,37 @@ export function collectionChoice(
   return { id, hid, name, tags: [...(tags ?? [])], src, keep: false, map_over_type: mapOver };
 }
 
-export function fittingDatasets(
+export function listCompatibleDatasets(
   parameter: LoadedParameter,
   all: readonly ToolDataset[],
-  { datatypes, converterFor }: Fitting,
+  { datatypes, converterFor }: DatatypeMatchDeps,
   source: OptionSource,
 ): JsonObject[] {
   const formats = parameter.formats ?? ['data'];
   const { dynamic } = parameter;
   const attribute = (dynamic?.datasetAttribute ?? 'ext').split('.');
-  const values = dynamic && new Set(choicesOf(parameter, source).options.map(({ value }) => value));
+  const values = dynamic && new Set(getSelectChoices(parameter, source).options.map(({ value }) => value));
   return all
-    .filter((dataset) => !values || datasetTexts(dataset, attribute).some((text) => values.has(text)))
+    .filter((dataset) => !values || getDatasetAttributeValues(dataset, attribute).some((text) => values.has(text)))
     .flatMap((dataset) => {
-      const extension = extensionOf(dataset);
-      if (datatypes.accepts(formats, extension)) return [datasetChoice(dataset)];
+      const extension = getEffectiveExtension(dataset);
+      if (datatypes.accepts(formats, extension)) return [toDatasetFormOption(dataset)];
       const converter = converterFor(formats, extension);
-      return converter ? [datasetChoice(dataset, converter.to)] : [];
+      return converter ? [toDatasetFormOption(dataset, converter.to)] : [];
     })
-    .slice(0, CHOICES_MAX);
+    .slice(0, FORM_DATASET_CHOICES_MAX);
 }
 
 /** Lists the collections that a parameter accepts, either whole or by mapping over them. */
-export function fittingCollections(
+export function listCompatibleCollections(
   parameter: LoadedParameter,
   all: readonly ToolCollection[],
-  { datatypes, converterFor }: Fitting,
+  { datatypes, converterFor }: DatatypeMatchDeps,
 ): { collection: Pick<ToolCollection, 'id' | 'hid' | 'name' | 'tags'>; mapOver: string | null }[] {
   const formats = parameter.formats ?? ['data'];
   return all
     .flatMap((one) => {
-      const extensions = [...new Set(one.elements.map(({ dataset }) => extensionOf(dataset)))];
+      const extensions = [...new Set(one.elements.map(({ dataset }) => getEffectiveExtension(dataset)))];
       const others = extensions.filter((extension) => !datatypes.accepts(formats, extension));
       if (!others.every((extension) => converterFor(formats, extension))) return [];
       const { id, hid, tags, collectionType, sheetType } = one;
@@ -74,11 +74,11 @@ export function fittingCollections(
         const inner = parameter.multiple && type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : null;
         return [{ collection, mapOver: inner }];
       }
-      const accepted = fittingTypes(parameter.collectionTypes);
+      const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
       const isWhole = [type, collection.sheetType].some((one) => one !== undefined && accepted.includes(one));
       if (accepted.length === 0 || isWhole) return [{ collection, mapOver: null }];
       const part = accepted.find((one) => type.endsWith(`:${one}`));
       return part === undefined ? [] : [{ collection, mapOver: part }];
     })
-    .slice(0, CHOICES_MAX);
+    .slice(0, FORM_DATASET_CHOICES_MAX);
 }

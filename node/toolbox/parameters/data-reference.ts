@@ -3,7 +3,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 
-export interface Reference {
+export interface DataInputReference {
   /**
    * The kind of item: a dataset (`hda`), a collection (`hdca`), or a collection element or nested collection (`dce`).
    */
@@ -15,10 +15,10 @@ export interface Reference {
   mapOver?: string;
 }
 
-export type ReadReferences = { references: Reference[] } | { wrong: string };
+export type ParsedDataReferences = { references: DataInputReference[] } | { wrong: string };
 
 /** Parses a batch value (`{batch: true, values}` or `{__class__: "Batch", values}`), which runs one job per value. */
-export function batchOf(raw: JsonValue | undefined): { values: JsonValue[]; linked: boolean } | undefined {
+export function parseBatchValue(raw: JsonValue | undefined): { values: JsonValue[]; linked: boolean } | undefined {
   if (!isObject(raw) || !Array.isArray(raw.values)) return undefined;
   if (raw.__class__ === 'Batch') return { values: raw.values, linked: raw.linked !== false };
   if (raw.batch !== true && raw.batch !== 'true') return undefined;
@@ -26,7 +26,7 @@ export function batchOf(raw: JsonValue | undefined): { values: JsonValue[]; link
 }
 
 /** Parses dataset and collection references in any supported form. Null, "" and "None" give an empty list. */
-export function readReferences(raw: JsonValue | undefined, depth = 0): ReadReferences {
+export function parseDataReferences(raw: JsonValue | undefined, depth = 0): ParsedDataReferences {
   if (depth > 5) return { wrong: 'The dataset reference is nested too deeply.' };
   if (raw === undefined || raw === null || raw === '' || raw === 'None' || raw === 'null') return { references: [] };
   if (typeof raw === 'string') return fromText(raw, depth);
@@ -53,23 +53,23 @@ export function readReferences(raw: JsonValue | undefined, depth = 0): ReadRefer
   };
 }
 
-function fromText(text: string, depth: number): ReadReferences {
+function fromText(text: string, depth: number): ParsedDataReferences {
   const trimmed = text.trim();
   if (trimmed.startsWith('{') || trimmed.startsWith('[')) {
     const parsed = parseJson(trimmed);
     return parsed === undefined
       ? { wrong: 'The dataset reference is not valid JSON.' }
-      : readReferences(parsed, depth + 1);
+      : parseDataReferences(parsed, depth + 1);
   }
   const reduced = /^__collection_reduce__\|(.+)$/.exec(trimmed);
   if (reduced?.[1]) return { references: [{ src: 'hdca', id: reduced[1] }] };
   return { references: trimmed.split(',').map((id) => ({ src: 'hda', id: id.trim() })) };
 }
 
-function fromList(list: JsonValue[], depth: number): ReadReferences {
-  const references: Reference[] = [];
+function fromList(list: JsonValue[], depth: number): ParsedDataReferences {
+  const references: DataInputReference[] = [];
   for (const item of list) {
-    const read = readReferences(item, depth + 1);
+    const read = parseDataReferences(item, depth + 1);
     if ('wrong' in read) return read;
     for (const reference of read.references) references.push(reference);
   }
@@ -89,6 +89,6 @@ export function isObject(value: unknown): value is JsonObject {
 }
 
 /** Serialises a dataset or collection reference for a job's tool state. */
-export function referenceState({ src, id, elementIdentifier }: Reference): JsonObject {
+export function serializeDataReference({ src, id, elementIdentifier }: DataInputReference): JsonObject {
   return { src, id, ...(elementIdentifier === undefined ? {} : { element_identifier: elementIdentifier }) };
 }

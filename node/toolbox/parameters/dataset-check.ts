@@ -1,16 +1,16 @@
 /** Checks whether a dataset is a valid input for a parameter. */
 
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
-import { extensionOf } from '../dataset-facts.js';
+import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolContext, ToolDataset } from '../tool.js';
-import type { Reference } from './data-reference.js';
+import type { DataInputReference } from './data-reference.js';
 
-export type FoundDataset = { reference: Reference } | { wrong: string };
-export type { FoundDataset as Dataset };
+export type DatasetLookupResult = { reference: DataInputReference } | { wrong: string };
+export type { DatasetLookupResult as Dataset };
 
 /** Returns an error message if the dataset is not a valid input for the parameter, otherwise undefined. */
-export function wrongWith(
+export function validateInputDataset(
   dataset: ToolDataset,
   parameter: LoadedParameter,
   context: ToolContext,
@@ -23,7 +23,7 @@ export function wrongWith(
   if (content?.state === 'error') return `Dataset ${hid} is in an error state and cannot be used.`;
   if (content?.state === 'discarded') return `Dataset ${hid} was discarded and cannot be used.`;
   // Skip the validators: they apply to the converted dataset, which does not exist yet.
-  if (converterFor(parameter.formats ?? ['data'], extensionOf(dataset))) return undefined;
+  if (converterFor(parameter.formats ?? ['data'], getEffectiveExtension(dataset))) return undefined;
   for (const validate of parameter.datasetValidators ?? []) {
     const problem = validate(dataset, context);
     if (problem !== undefined) return `Dataset ${hid}: ${problem}`;

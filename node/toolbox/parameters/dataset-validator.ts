@@ -1,12 +1,12 @@
 /** `<validator>` elements of data parameters. Unfinished and deferred datasets are not validated. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { metadataOf } from '../../../protocol/account/records.js';
-import { genomeBuildOf } from '../dataset-facts.js';
-import { malformed } from '../errors.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
+import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { invalidWrapperError } from '../errors.js';
 import type { ToolContext, ToolDataset } from '../tool.js';
-import { flag, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { bound, inRange, inTable } from './value-rules.js';
+import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { createRangeCheck, isValueInDataTable, parseRangeLimit } from './value-rules.js';
 
 /** Returns an error message if the dataset is invalid, otherwise undefined. */
 export type ValidateDataset = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => string | undefined;
@@ -14,11 +14,11 @@ export type ValidateDataset = (dataset: ToolDataset, context: Pick<ToolContext, 
 type DatasetPredicate = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => boolean;
 
 /** Parses a dataset `<validator>`. Returns undefined for validator types that apply to plain values. */
-export function datasetValidator(given: XmlElement): ValidateDataset | undefined {
+export function parseDatasetValidator(given: XmlElement): ValidateDataset | undefined {
   const rule = parseRule(given, given.attributes.type ?? '');
   if (!rule) return undefined;
   const { message } = given.attributes;
-  const negate = flag(given.attributes.negate, false);
+  const negate = parseXmlBoolean(given.attributes.negate, false);
   return (dataset, context) => {
     if (!dataset.content || dataset.content.deferred) return undefined;
     return rule.passes(dataset, context) === negate ? (message ?? rule.otherwise) : undefined;
@@ -28,7 +28,10 @@ export function datasetValidator(given: XmlElement): ValidateDataset | undefined
 function parseRule(given: XmlElement, type: string): { passes: DatasetPredicate; otherwise: string } | undefined {
   switch (type) {
     case 'unspecified_build':
-      return { passes: (dataset) => genomeBuildOf(dataset) !== '?', otherwise: 'The dataset needs a genome build.' };
+      return {
+        passes: (dataset) => getEffectiveGenomeBuild(dataset) !== '?',
+        otherwise: 'The dataset needs a genome build.',
+      };
     case 'dataset_ok_validator':
       return {
         passes: ({ content }) => content?.state === 'ok' || content?.state === 'empty',
@@ -47,7 +50,7 @@ function parseRule(given: XmlElement, type: string): { passes: DatasetPredicate;
       return equalRule(given);
     case 'dataset_metadata_in_range': {
       const name = required(given, 'metadata_name');
-      const within = inRange(given, bound(given, 'min'), bound(given, 'max'));
+      const within = createRangeCheck(given, parseRangeLimit(given, 'min'), parseRangeLimit(given, 'max'));
       return {
         passes: (dataset) => {
           const number = Number(metadatum(dataset, name) ?? Number.NaN);
@@ -67,16 +70,16 @@ function parseRule(given: XmlElement, type: string): { passes: DatasetPredicate;
 
 function required(given: XmlElement, name: string): string {
   const value = given.attributes[name];
-  if (!value) throw malformed(`<validator type="${given.attributes.type}"> needs ${name}`, given);
+  if (!value) throw invalidWrapperError(`<validator type="${given.attributes.type}"> needs ${name}`, given);
   return value;
 }
 
 function metadatum(dataset: ToolDataset, name: string): JsonValue | undefined {
-  if (name === 'dbkey') return genomeBuildOf(dataset);
+  if (name === 'dbkey') return getEffectiveGenomeBuild(dataset);
   // Some metadata, such as an index, is stored as a file.
   const file = dataset.content?.files.find(({ role, path }) => role === 'metadata' && path === name);
   if (file) return file.path;
-  const value = metadataOf(dataset.content, dataset.record)[name];
+  const value = getMergedMetadata(dataset.content, dataset.record)[name];
   return value === undefined || value === null ? undefined : value;
 }
 
@@ -108,14 +111,14 @@ function equalRule(given: XmlElement): { passes: DatasetPredicate; otherwise: st
   const name = required(given, 'metadata_name');
   const { value, value_json: json } = given.attributes;
   if (value === undefined && json === undefined) {
-    throw malformed('<validator type="dataset_metadata_equal"> needs value or value_json', given);
+    throw invalidWrapperError('<validator type="dataset_metadata_equal"> needs value or value_json', given);
   }
   let wanted: JsonValue = value ?? '';
   if (json !== undefined) {
     try {
       wanted = JSON.parse(json) as JsonValue;
     } catch {
-      throw malformed(`value_json="${json}" is not JSON`, given);
+      throw invalidWrapperError(`value_json="${json}" is not JSON`, given);
     }
   }
   return {
@@ -135,7 +138,7 @@ function tableRule(given: XmlElement, wanted: boolean): { passes: DatasetPredica
     passes: (dataset, context) => {
       const actual = metadatum(dataset, name);
       const values = Array.isArray(actual) ? actual : [actual ?? null];
-      return values.every((value) => inTable(context, table, column, String(value ?? ''))) === wanted;
+      return values.every((value) => isValueInDataTable(context, table, column, String(value ?? ''))) === wanted;
     },
     otherwise: wanted
       ? `The dataset's ${name} is not in the data table ${table} of this node.`

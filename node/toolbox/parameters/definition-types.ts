@@ -1,10 +1,10 @@
 /** The types of parameter definitions in Galaxy's API. parameter-definitions.ts builds the values. */
 import type { components, GalaxyApiPaths } from '@galaxyproject/galaxy-api-client';
 
-export type Schemas = components['schemas'];
+export type ToolApiSchemas = components['schemas'];
 
-export type Inputs =
+export type ToolInputsResponse =
   GalaxyApiPaths['/api/tools/{tool_id}/inputs']['get']['responses'][200]['content']['application/json'];
 
 /** CWL parameter types are omitted, because a node runs no CWL tools. */
-export type ParameterDefinition = Extract<Inputs[number], { parameter_type: `gx_${string}` }>;
+export type ParameterDefinition = Extract<ToolInputsResponse[number], { parameter_type: `gx_${string}` }>;

@@ -1,30 +1,30 @@
 /** Computes dynamic select options from a data table, a dataset's lines or other parameters. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { metadataOf } from '../../../protocol/account/records.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolContext, ToolDataset, ToolOption } from '../tool.js';
-import { placeIn } from '../wrapper/columns.js';
+import { resolveColumnIndex } from '../wrapper/columns.js';
 import { isObject } from './data-reference.js';
-import type { FilterWorld, OptionColumns, Row } from './option-filters.js';
+import type { OptionColumns, OptionFilterContext, OptionRow } from './option-filters.js';
 import type { DynamicOptions } from './options-xml.js';
-import { datasetsIn, type Find } from './scope.js';
+import { type ParameterLookup, resolveParameterDatasets } from './scope.js';
 
 export interface OptionSource {
   context: ToolContext | undefined;
-  scope: Find;
+  scope: ParameterLookup;
   /** Cache of computed rows and choices. Absent if the parameter state can change during this object's lifetime. */
-  readonly found?: Map<DynamicOptions, { rows?: Rows; choices?: Choices }>;
+  readonly found?: Map<DynamicOptions, { rows?: DynamicOptionRows; choices?: SelectChoices }>;
 }
 
 /** Creates a caching option source. Use it only while one parameter is validated or rendered and the state is fixed. */
-export function optionSource(context: ToolContext | undefined, scope: Find): OptionSource {
+export function createOptionSource(context: ToolContext | undefined, scope: ParameterLookup): OptionSource {
   return { context, scope, found: new Map() };
 }
 
-export interface Choices {
+export interface SelectChoices {
   options: ToolOption[];
   /** Whether the choices could be determined. False while a source dataset is unfinished or not on this node. */
   known: boolean;
@@ -32,8 +32,8 @@ export interface Choices {
   missing?: string;
 }
 
-export interface Rows {
-  rows: readonly Row[];
+export interface DynamicOptionRows {
+  rows: readonly OptionRow[];
   columns: OptionColumns;
   known: boolean;
   missing?: string;
@@ -42,7 +42,7 @@ export interface Rows {
 const OPTIONS_MAX = 20_000;
 
 /** Returns a select parameter's choices: its static options plus the current result of `<options>`. */
-export function choicesOf(parameter: LoadedParameter, source: OptionSource): Choices {
+export function getSelectChoices(parameter: LoadedParameter, source: OptionSource): SelectChoices {
   const { dynamic, options = [] } = parameter;
   if (!dynamic) return { options, known: true };
   const stored = source.found?.get(dynamic)?.choices;
@@ -52,10 +52,10 @@ export function choicesOf(parameter: LoadedParameter, source: OptionSource): Cho
   return choices;
 }
 
-function computeChoices(dynamic: DynamicOptions, options: readonly ToolOption[], source: OptionSource): Choices {
-  let found: Rows;
+function computeChoices(dynamic: DynamicOptions, options: readonly ToolOption[], source: OptionSource): SelectChoices {
+  let found: DynamicOptionRows;
   try {
-    found = rowsOf(dynamic, source);
+    found = getDynamicOptionRows(dynamic, source);
   } catch (error) {
     // The wrapper refers to a column that this node's table lacks. Offer no dynamic options, and show the reason.
     if (!isDomainError(error)) throw error;
@@ -69,7 +69,7 @@ function computeChoices(dynamic: DynamicOptions, options: readonly ToolOption[],
   return { options: [...options, ...generated], known, ...(missing === undefined ? {} : { missing }) };
 }
 
-export function rowsOf(dynamic: DynamicOptions, source: OptionSource): Rows {
+export function getDynamicOptionRows(dynamic: DynamicOptions, source: OptionSource): DynamicOptionRows {
   const stored = source.found?.get(dynamic)?.rows;
   if (stored) return stored;
   const rows = computeRows(dynamic, source, true);
@@ -78,11 +78,11 @@ export function rowsOf(dynamic: DynamicOptions, source: OptionSource): Rows {
 }
 
 /** Returns the rows of a dynamic option source before any filter is applied. */
-export function allRowsOf(dynamic: DynamicOptions, source: OptionSource): readonly Row[] {
+export function getUnfilteredOptionRows(dynamic: DynamicOptions, source: OptionSource): readonly OptionRow[] {
   return computeRows(dynamic, source, false).rows;
 }
 
-function computeRows(dynamic: DynamicOptions, source: OptionSource, filtered: boolean): Rows {
+function computeRows(dynamic: DynamicOptions, source: OptionSource, filtered: boolean): DynamicOptionRows {
   const { rows, tableColumns, known, missing } = sourceRows(dynamic, source);
   const columns = columnsOf(dynamic, tableColumns);
   const filterContext = createFilterContext(source);
@@ -96,10 +96,10 @@ function computeRows(dynamic: DynamicOptions, source: OptionSource, filtered: bo
 function sourceRows(
   { source, separator, startsWith, depends }: DynamicOptions,
   { context, scope }: OptionSource,
-): { rows: readonly Row[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
+): { rows: readonly OptionRow[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
   if (source.kind === 'filters') {
     // Unfinished or deferred data has no metadata yet. The choice is checked when the job starts.
-    const read = [...depends].flatMap((reference) => datasetsIn(scope.find(reference), context));
+    const read = [...depends].flatMap((reference) => resolveParameterDatasets(scope.find(reference), context));
     return { rows: [], known: !read.some(({ content }) => content === undefined || content.deferred) };
   }
   if (source.kind === 'url') return { rows: [], ...source.loaded, known: source.loaded !== undefined };
@@ -116,8 +116,8 @@ function sourceRows(
     const rows = context?.tables?.file?.(source.file, separator);
     return rows ? { rows, known: true } : { rows: [], known: true, missing: `This node has no file ${source.file}.` };
   }
-  const datasets = datasetsIn(scope.find(source.reference), context);
-  const rows: Row[] = [];
+  const datasets = resolveParameterDatasets(scope.find(source.reference), context);
+  const rows: OptionRow[] = [];
   let known = true;
   for (const dataset of datasets) {
     const lines = context?.lines?.(dataset.record.id);
@@ -142,28 +142,31 @@ function columnsOf(
   const value = all.get('value') ?? (bare ? 1 : 0);
   const name = all.get('name') ?? (bare ? 0 : value);
   return {
-    place: (column) => placeIn(all, column),
+    place: (column) => resolveColumnIndex(all, column),
     value,
     name,
     width: Math.max(value, name, ...all.values()) + 1,
   };
 }
 
-function createFilterContext({ context, scope }: OptionSource): FilterWorld {
+function createFilterContext({ context, scope }: OptionSource): OptionFilterContext {
   return {
     effort: scope.effort,
     texts(reference, attributes) {
       const stored = scope.find(reference);
       if (stored === undefined || stored === null) return undefined;
-      const datasets = datasetsIn(isObject(stored) || Array.isArray(stored) ? stored : undefined, context);
-      if (datasets.length > 0) return datasets.flatMap((dataset) => datasetTexts(dataset, attributes));
+      const datasets = resolveParameterDatasets(
+        isObject(stored) || Array.isArray(stored) ? stored : undefined,
+        context,
+      );
+      if (datasets.length > 0) return datasets.flatMap((dataset) => getDatasetAttributeValues(dataset, attributes));
       if (isObject(stored)) return undefined;
       return (Array.isArray(stored) ? stored : [stored]).map(textOf);
     },
     metadata(reference, key) {
-      const datasets = datasetsIn(scope.find(reference), context);
+      const datasets = resolveParameterDatasets(scope.find(reference), context);
       if (datasets.length === 0) return undefined;
-      const texts = datasets.flatMap((dataset) => datasetTexts(dataset, ['metadata', key]));
+      const texts = datasets.flatMap((dataset) => getDatasetAttributeValues(dataset, ['metadata', key]));
       // "?" means that the genome build is unspecified.
       return key === 'dbkey' ? texts.filter((text) => text !== '?') : texts;
     },
@@ -178,7 +181,7 @@ function textOf(value: JsonValue): string {
 }
 
 /** Returns the values of a dataset attribute, given as a path from `ref_attribute` or `options_filter_attribute`. */
-export function datasetTexts(dataset: ToolDataset, attributes: readonly string[]): string[] {
+export function getDatasetAttributeValues(dataset: ToolDataset, attributes: readonly string[]): string[] {
   const [first, second] = attributes[0] === 'dataset' ? attributes.slice(1) : attributes;
   switch (first) {
     case undefined:
@@ -186,18 +189,18 @@ export function datasetTexts(dataset: ToolDataset, attributes: readonly string[]
     case 'ext':
     case 'extension':
     case 'file_ext':
-      return [extensionOf(dataset)];
+      return [getEffectiveExtension(dataset)];
     case 'dbkey':
     case 'genome_build':
-      return [genomeBuildOf(dataset)];
+      return [getEffectiveGenomeBuild(dataset)];
     case 'name':
       return [dataset.record.name];
     case 'id':
       return [dataset.record.id];
     case 'metadata': {
       if (second === undefined) return [];
-      if (second === 'dbkey') return [genomeBuildOf(dataset)];
-      const value = metadataOf(dataset.content, dataset.record)[second];
+      if (second === 'dbkey') return [getEffectiveGenomeBuild(dataset)];
+      const value = getMergedMetadata(dataset.content, dataset.record)[second];
       if (value === undefined || value === null) return [];
       return Array.isArray(value) ? value.map(textOf) : isObject(value) ? Object.keys(value) : [textOf(value)];
     }

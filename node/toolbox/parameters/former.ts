@@ -7,36 +7,36 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter, LoadedTool } from '../loaded.js';
 import type { ExpandedJob, Tool } from '../tool.js';
 import { isObject, parseJson } from './data-reference.js';
-import { FORMER_NAMES, type FormerNames } from './former-names.js';
+import { LEGACY_TOOL_NAMES, type LegacyToolNames } from './former-names.js';
 import { defaultValue } from './parameter-value.js';
-import { chosenCase } from './parameters.js';
+import { findActiveCaseIndex } from './parameters.js';
 
 type ToolIdentity = Pick<Tool, 'id' | 'bundled'>;
 
 const INSTANCE_NUMBER = /_\d{1,4}(?=\|)/g;
 
-function formerNames({ id, bundled }: ToolIdentity): FormerNames | undefined {
-  return bundled && own(FORMER_NAMES, id);
+function formerNames({ id, bundled }: ToolIdentity): LegacyToolNames | undefined {
+  return bundled && own(LEGACY_TOOL_NAMES, id);
 }
 
 function own<T>(table: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
   return table && Object.hasOwn(table, key) ? table[key] : undefined;
 }
 
-export function formerVersions(tool: ToolIdentity): readonly string[] {
+export function getLegacyToolVersions(tool: ToolIdentity): readonly string[] {
   return formerNames(tool)?.versions ?? [];
 }
 
-export function isFormerVersion(tool: ToolIdentity, version: string): boolean {
-  return formerVersions(tool).includes(version);
+export function isLegacyToolVersion(tool: ToolIdentity, version: string): boolean {
+  return getLegacyToolVersions(tool).includes(version);
 }
 
-export function currentOutput(tool: ToolIdentity, name: string): string {
+export function migrateOutputName(tool: ToolIdentity, name: string): string {
   return own(formerNames(tool)?.outputs, name) ?? name;
 }
 
 /** Translates a legacy parameter or connection path, such as `queries_0|input2`, to the current one. */
-export function currentPath(tool: ToolIdentity, path: string): string {
+export function migrateParameterPath(tool: ToolIdentity, path: string): string {
   const renamed = own(formerNames(tool)?.paths, path.replace(INSTANCE_NUMBER, '_#'));
   const numbers = [...(path.match(INSTANCE_NUMBER) ?? [])];
   return renamed?.replaceAll('_#', () => numbers.shift() ?? '_0') ?? path;
@@ -52,7 +52,7 @@ function migrateValue(tool: ToolIdentity, path: string, value: JsonValue): JsonV
 }
 
 /** Translates flat, nested or mixed inputs and keeps their shape. A value under a former path replaces the current one. */
-export function currentState(tool: ToolIdentity, state: JsonObject): JsonObject {
+export function migrateToolState(tool: ToolIdentity, state: JsonObject): JsonObject {
   const { paths = {}, values = {} } = formerNames(tool) ?? {};
   const declared = [...Object.keys(paths), ...Object.keys(values)];
   if (declared.length === 0) return state;
@@ -60,7 +60,7 @@ export function currentState(tool: ToolIdentity, state: JsonObject): JsonObject 
 
   const translateGroup = (group: JsonObject, prefix: string): JsonObject => {
     const entries = Object.entries(group).flatMap(([name, value]): [string, JsonValue][] => {
-      const path = currentPath(tool, prefix + name);
+      const path = migrateParameterPath(tool, prefix + name);
       if (path === prefix + name) return [[name, translateEntry(path, value)]];
       moved.push({ names: name.includes('|') ? [path] : path.split('|'), value: migrateValue(tool, path, value) });
       return [];
@@ -81,7 +81,10 @@ export function currentState(tool: ToolIdentity, state: JsonObject): JsonObject 
 }
 
 /** Returns the tool's parameters, with any legacy select options that `state` still uses added back. */
-export function parametersFor(tool: ToolIdentity & Pick<LoadedTool, 'inputs'>, state: JsonObject): LoadedParameter[] {
+export function getInputsWithLegacyOptions(
+  tool: ToolIdentity & Pick<LoadedTool, 'inputs'>,
+  state: JsonObject,
+): LoadedParameter[] {
   const choices = formerNames(tool)?.choices;
   if (choices === undefined) return tool.inputs;
   return tool.inputs.map((parameter) => {
@@ -113,10 +116,10 @@ function withValue(group: JsonObject, [name = '', ...rest]: string[], value: Jso
 }
 
 /** Migrates a job that may have been queued before an upgrade. Parameters added since then get their defaults. */
-export function currentJob(tool: ToolIdentity & Pick<LoadedTool, 'inputs'>, job: ExpandedJob): ExpandedJob {
+export function migrateJobParameters(tool: ToolIdentity & Pick<LoadedTool, 'inputs'>, job: ExpandedJob): ExpandedJob {
   if (formerNames(tool) === undefined) return job;
-  const inputs = Object.entries(job.inputs).map(([path, given]) => [currentPath(tool, path), given]);
-  return { state: fillDefaults(tool.inputs, currentState(tool, job.state)), inputs: Object.fromEntries(inputs) };
+  const inputs = Object.entries(job.inputs).map(([path, given]) => [migrateParameterPath(tool, path), given]);
+  return { state: fillDefaults(tool.inputs, migrateToolState(tool, job.state)), inputs: Object.fromEntries(inputs) };
 }
 
 function fillDefaults(parameters: readonly LoadedParameter[], given: JsonValue | undefined): JsonObject {
@@ -131,6 +134,6 @@ function fillDefault(parameter: LoadedParameter, existing: JsonValue | undefined
   if (type === 'section') return fillDefaults(inputs, existing);
   if (test === undefined) return existing === undefined ? (defaultValue(parameter) ?? null) : existing;
   const state = fillDefaults([test], existing);
-  const index = chosenCase(parameter, state[test.name] ?? null);
+  const index = findActiveCaseIndex(parameter, state[test.name] ?? null);
   return { ...fillDefaults(cases?.[index ?? -1]?.inputs ?? [], state), __current_case__: index ?? null };
 }

@@ -6,36 +6,41 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../loaded.js';
-import type { EmptyList, MapOver, ToolCollection, ToolContext, ToolElement, ToolParameter } from '../tool.js';
-import { fittingTypes } from './collection-type.js';
-import { batchOf, type Reference, readReferences, referenceState } from './data-reference.js';
-import { collectionOf } from './scope.js';
+import type { EmptyNestedList, MapOver, ToolCollection, ToolContext, ToolElement, ToolParameter } from '../tool.js';
+import { getAcceptedCollectionTypes } from './collection-type.js';
+import {
+  type DataInputReference,
+  parseBatchValue,
+  parseDataReferences,
+  serializeDataReference,
+} from './data-reference.js';
+import { resolveCollectionReference } from './scope.js';
 
-export const JOBS_MAX = 1000;
+export const JOBS_PER_REQUEST_MAX = 1000;
 
 /** The `map_over_type` that runs one job per dataset, even for a parameter that accepts multiple datasets. */
-export const SINGLE = 'single_datasets';
+export const MAP_OVER_SINGLE_DATASETS = 'single_datasets';
 
-export interface Axis {
+export interface BatchAxis {
   path: string;
   values: JsonValue[];
   linked: boolean;
   /** The collection's id and structure, if the values are the elements of one collection. */
-  shape?: { id: string } & Places['shape'];
+  shape?: { id: string } & ElementsAtDepth['shape'];
 }
 
-export type Combined =
+export type BatchCombinations =
   | { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOver }
   | { path: string; wrong: string };
 
 /** Returns the axis to iterate over for a batch or mapped-over value. Undefined if the value is for a single job. */
-export function axisOf(
+export function getBatchAxis(
   path: string,
   parameter: LoadedParameter,
   raw: JsonValue | undefined,
   context: ToolContext,
-): Axis | undefined {
-  const batch = batchOf(raw);
+): BatchAxis | undefined {
+  const batch = parseBatchValue(raw);
   if (!isData(parameter)) return batch && { path, ...batch };
   if (batch) {
     const [only] = batch.values;
@@ -52,10 +57,10 @@ function isData({ type }: LoadedParameter): boolean {
   return type === 'data' || type === 'hidden_data' || type === 'data_collection';
 }
 
-function collectionIn(raw: JsonValue | undefined, context: ToolContext): Reference | undefined {
-  const read = readReferences(raw);
+function collectionIn(raw: JsonValue | undefined, context: ToolContext): DataInputReference | undefined {
+  const read = parseDataReferences(raw);
   const [only] = 'references' in read && read.references.length === 1 ? read.references : [];
-  return only && collectionOf(only, context) ? only : undefined;
+  return only && resolveCollectionReference(only, context) ? only : undefined;
 }
 
 function valuesOf(parameter: LoadedParameter, value: JsonValue, context: ToolContext): JsonValue[] {
@@ -68,21 +73,21 @@ function valuesOf(parameter: LoadedParameter, value: JsonValue, context: ToolCon
 function mapOverCollection(
   path: string,
   parameter: LoadedParameter,
-  reference: Reference,
+  reference: DataInputReference,
   context: ToolContext,
   batch: boolean,
-): Axis | undefined {
-  const collection = collectionOf(reference, context);
+): BatchAxis | undefined {
+  const collection = resolveCollectionReference(reference, context);
   if (!collection) return undefined;
-  const levels = mappedLevels(parameter, collection.collectionType, reference.mapOver, batch);
+  const levels = countMapOverLevels(parameter, collection.collectionType, reference.mapOver, batch);
   if (levels === 0) return undefined;
-  const { places, shape } = placesOf(collection, levels);
+  const { places, shape } = getElementsAtDepth(collection, levels);
   const values = places.map(({ element }) => partState(element, element.identifier));
   return { path, values, linked: true, shape: { id: collection.id, ...shape } };
 }
 
 /** Returns the number of outer collection levels to map over. `wanted` is the subcollection type for each job. */
-export function mappedLevels(parameter: ToolParameter, type: string, wanted?: string, batch = false): number {
+export function countMapOverLevels(parameter: ToolParameter, type: string, wanted?: string, batch = false): number {
   const part = getPerJobType(parameter, type, wanted, batch);
   return part === undefined ? 0 : Math.max(0, countLevels(type) - countLevels(part));
 }
@@ -98,10 +103,10 @@ function getPerJobType(
   wanted: string | undefined,
   batch: boolean,
 ): string | undefined {
-  if (wanted === SINGLE && parameter.type !== 'data_collection') return '';
+  if (wanted === MAP_OVER_SINGLE_DATASETS && parameter.type !== 'data_collection') return '';
   if (wanted !== undefined && (type === wanted || type.endsWith(`:${wanted}`))) return wanted;
   if (parameter.type === 'data_collection') {
-    const accepted = fittingTypes(parameter.collectionTypes);
+    const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
     if (accepted.length === 0 || accepted.includes(type)) return undefined;
     return [...accepted].sort((a, b) => countLevels(b) - countLevels(a)).find((one) => type.endsWith(`:${one}`));
   }
@@ -111,7 +116,7 @@ function getPerJobType(
   return type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : '';
 }
 
-export interface Places {
+export interface ElementsAtDepth {
   /** The elements, each with its index at every nesting level, outermost first. */
   places: { element: ToolElement; positions: number[] }[];
   shape: Omit<MapOver, 'over'>;
@@ -120,10 +125,10 @@ export interface Places {
 /**
  * Returns a collection's elements at the given depth, and the structure of an output collection with one item for each.
  */
-export function placesOf(collection: ToolCollection, levels: number): Places {
-  const places: Places['places'] = [];
+export function getElementsAtDepth(collection: ToolCollection, levels: number): ElementsAtDepth {
+  const places: ElementsAtDepth['places'] = [];
   const identifiers: string[][] = [];
-  const emptyLists: EmptyList[] = [];
+  const emptyLists: EmptyNestedList[] = [];
   const visit = (elements: readonly ToolElement[], names: string[], above: number[]) => {
     if (elements.length === 0 && names.length > 0) emptyLists.push({ identifiers: names, before: places.length });
     for (const [position, element] of elements.entries()) {
@@ -142,12 +147,13 @@ export function placesOf(collection: ToolCollection, levels: number): Places {
 }
 
 function partState(element: ToolElement, elementIdentifier: string): JsonValue {
-  if ('dataset' in element) return referenceState({ src: 'hda', id: element.dataset.record.id, elementIdentifier });
-  return referenceState({ src: 'dce', id: element.id, elementIdentifier });
+  if ('dataset' in element)
+    return serializeDataReference({ src: 'hda', id: element.dataset.record.id, elementIdentifier });
+  return serializeDataReference({ src: 'dce', id: element.id, elementIdentifier });
 }
 
 /** Combines the axes into one set of values per job, or returns an error for the parameter that does not match. */
-export function combine(axes: readonly Axis[]): Combined {
+export function combineBatchAxes(axes: readonly BatchAxis[]): BatchCombinations {
   const empty = axes.find(({ values, shape }) => values.length === 0 && !shape);
   if (empty) return { path: empty.path, wrong: 'Select at least one input for the batch.' };
   const linked = axes.filter((axis) => axis.linked);
@@ -169,8 +175,8 @@ export function combine(axes: readonly Axis[]): Combined {
   );
   if (mismatch)
     return { path: mismatch.path, wrong: 'This collection has a different structure from the other input collection.' };
-  if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_MAX) {
-    return { path: axes[0]?.path ?? '', wrong: `One request may start at most ${JOBS_MAX} jobs.` };
+  if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_PER_REQUEST_MAX) {
+    return { path: axes[0]?.path ?? '', wrong: `One request may start at most ${JOBS_PER_REQUEST_MAX} jobs.` };
   }
   let chosen = Array.from(
     { length },
@@ -183,7 +189,7 @@ export function combine(axes: readonly Axis[]): Combined {
   return { chosen, ...(mapOver ? { mapOver } : {}) };
 }
 
-function sameShape({ shape }: Axis, other: Axis | undefined): boolean {
+function sameShape({ shape }: BatchAxis, other: BatchAxis | undefined): boolean {
   if (!shape || !other?.shape) return true;
   return nesting(shape) === nesting(other.shape);
 }
@@ -192,7 +198,7 @@ function sameShape({ shape }: Axis, other: Axis | undefined): boolean {
  * Returns a key for comparing collection structures regardless of names: element depths, list boundaries and empty
  * lists.
  */
-function nesting({ identifiers, emptyLists = [] }: Places['shape']): string {
+function nesting({ identifiers, emptyLists = [] }: ElementsAtDepth['shape']): string {
   const elements = identifiers.map((path, index) => [
     path.length,
     path.slice(0, -1).findIndex((name, level) => name !== identifiers[index - 1]?.[level]),
@@ -203,7 +209,11 @@ function nesting({ identifiers, emptyLists = [] }: Places['shape']): string {
 /**
  * Returns the structure of the output collections: that of the linked inputs, nested further for each unlinked input.
  */
-function getOutputShape(axes: readonly Axis[], linked: readonly Axis[], free: readonly Axis[]): MapOver | undefined {
+function getOutputShape(
+  axes: readonly BatchAxis[],
+  linked: readonly BatchAxis[],
+  free: readonly BatchAxis[],
+): MapOver | undefined {
   const first = linked.find(({ shape }) => shape);
   const shapes = [...(first ? [first] : []), ...free].flatMap(({ shape }) => (shape ? [shape] : []));
   // A batch over individual datasets produces no output collection.

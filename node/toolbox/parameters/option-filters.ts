@@ -1,21 +1,21 @@
 /** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
-import { Effort, PatternExhausted } from '../cheetah/pattern.js';
-import { malformed, type Spot, unsupported } from '../errors.js';
-import { placeIn } from '../wrapper/columns.js';
-import { flag, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { pythonPattern } from './python-pattern.js';
+import { PatternStepLimitError, StepBudget } from '../cheetah/pattern.js';
+import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
+import { resolveColumnIndex } from '../wrapper/columns.js';
+import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { compilePythonPattern } from './python-pattern.js';
 
-export type Row = readonly string[];
+export type OptionRow = readonly string[];
 
 /** Gives option filters access to other parameters, dataset metadata and data tables. */
-export interface FilterWorld {
+export interface OptionFilterContext {
   /** Returns the selected values of another parameter as text, or undefined if they are not known yet. */
   texts(reference: string, attributes: readonly string[]): string[] | undefined;
   /** Returns a metadata value for each dataset of a data parameter, or undefined if no dataset is selected. */
   metadata(reference: string, key: string): string[] | undefined;
   /** The step budget shared by the whole request. */
-  effort?: Effort | undefined;
-  table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly Row[] } | undefined;
+  effort?: StepBudget | undefined;
+  table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly OptionRow[] } | undefined;
 }
 
 export interface OptionColumns {
@@ -30,19 +30,19 @@ export interface OptionColumns {
 export interface OptionFilter {
   /** The parameter that this filter depends on. The form is rebuilt when that parameter changes. */
   depends: string | undefined;
-  apply(rows: readonly Row[], columns: OptionColumns, context: FilterWorld): readonly Row[];
+  apply(rows: readonly OptionRow[], columns: OptionColumns, context: OptionFilterContext): readonly OptionRow[];
 }
 
 const ROWS_MAX = 100_000;
 /** Step limit for applying one filter to all rows (a few hundred milliseconds). */
 const STEPS_MAX = 1_000_000;
 
-export function parseFilter(given: XmlElement): OptionFilter {
+export function parseOptionFilter(given: XmlElement): OptionFilter {
   const { type = '', ref } = given.attributes;
   const depends = ref?.split('.')[0];
   const make = FILTER_FACTORIES.get(type);
-  if (type === '') throw malformed('a <filter> has no type', given);
-  if (!make) throw unsupported(`<filter type="${type}">`, given);
+  if (type === '') throw invalidWrapperError('a <filter> has no type', given);
+  if (!make) throw unsupportedFeatureError(`<filter type="${type}">`, given);
   return { depends, apply: make(given) };
 }
 
@@ -64,40 +64,43 @@ const FILTER_FACTORIES: ReadonlyMap<string, (given: XmlElement) => Apply> = new 
 
 function required(given: XmlElement, name: string): string {
   const value = given.attributes[name];
-  if (value === undefined) throw malformed(`<filter type="${given.attributes.type}"> needs ${name}`, given);
+  if (value === undefined) throw invalidWrapperError(`<filter type="${given.attributes.type}"> needs ${name}`, given);
   return value;
 }
 
 /** Returns an accessor for the column that a filter tests. */
-function fieldOf(given: XmlElement, column: string): (row: Row, columns: OptionColumns) => string {
+function fieldOf(given: XmlElement, column: string): (row: OptionRow, columns: OptionColumns) => string {
   return (row, columns) => row[columnIndex(column, columns, given)] ?? '';
 }
 
-function columnIndex(column: string, columns: OptionColumns, { file, line }: Spot): number {
+function columnIndex(column: string, columns: OptionColumns, { file, line }: WrapperLocation): number {
   const place = columns.place(column);
-  if (place === undefined) throw malformed(`there is no column "${column}" to filter by`, { file, line });
+  if (place === undefined) throw invalidWrapperError(`there is no column "${column}" to filter by`, { file, line });
   return place;
 }
 
 function staticValue(given: XmlElement): Apply {
   const value = required(given, 'value');
   const field = fieldOf(given, required(given, 'column'));
-  const keep = flag(given.attributes.keep, true);
+  const keep = parseXmlBoolean(given.attributes.keep, true);
   return (rows, columns) => rows.filter((row) => (field(row, columns) === value) === keep);
 }
 
 function regexp(given: XmlElement): Apply {
-  const pattern = pythonPattern(required(given, 'value'), given);
+  const pattern = compilePythonPattern(required(given, 'value'), given);
   const field = fieldOf(given, required(given, 'column'));
-  const keep = flag(given.attributes.keep, true);
+  const keep = parseXmlBoolean(given.attributes.keep, true);
   const { file, line } = given;
   return (rows, columns, context) => {
-    const effort = new Effort(STEPS_MAX, context.effort);
+    const effort = new StepBudget(STEPS_MAX, context.effort);
     try {
       return rows.filter((row) => (pattern.match(field(row, columns), effort) !== undefined) === keep);
     } catch (error) {
-      if (!(error instanceof PatternExhausted)) throw error;
-      throw malformed(`the regular expression "${pattern.source}" of a <filter> takes too many steps`, { file, line });
+      if (!(error instanceof PatternStepLimitError)) throw error;
+      throw invalidWrapperError(`the regular expression "${pattern.source}" of a <filter> takes too many steps`, {
+        file,
+        line,
+      });
     }
   };
 }
@@ -106,7 +109,7 @@ function paramValue(given: XmlElement): Apply {
   const reference = required(given, 'ref');
   const attributes = (given.attributes.ref_attribute ?? '').split('.').filter(Boolean);
   const field = fieldOf(given, required(given, 'column'));
-  const keep = flag(given.attributes.keep, true);
+  const keep = parseXmlBoolean(given.attributes.keep, true);
   return (rows, columns, context) => {
     // An unknown value matches no row, so `keep` either drops all rows or retains all.
     const texts = context.texts(reference, attributes) ?? [];
@@ -117,7 +120,7 @@ function paramValue(given: XmlElement): Apply {
 function dataMeta(given: XmlElement): Apply {
   const [reference, key] = [required(given, 'ref'), required(given, 'key')];
   const { column, separator = ',' } = given.attributes;
-  const multiple = flag(given.attributes.multiple, false);
+  const multiple = parseXmlBoolean(given.attributes.multiple, false);
   return (rows, columns, context) => {
     const values = context.metadata(reference, key);
     if (values === undefined) return [];
@@ -136,7 +139,7 @@ function dataMeta(given: XmlElement): Apply {
 }
 
 /** Creates an option row in which only the value and name columns are set. */
-function createRow({ value, name, width }: OptionColumns, text: string, label: string): Row {
+function createRow({ value, name, width }: OptionColumns, text: string, label: string): OptionRow {
   const row: string[] = new Array(width).fill('');
   row[name] = label;
   row[value] = text;
@@ -186,7 +189,7 @@ function attributeValueSplitter(given: XmlElement): Apply {
     return flatMapLimited(rows, (row) =>
       columns.flatMap((column) => {
         const place = columnIndex(column, places, given);
-        return (row[place] ?? '').split(pairs).flatMap((pair): Row[] => {
+        return (row[place] ?? '').split(pairs).flatMap((pair): OptionRow[] => {
           // Without `name_val_separator`, split at whitespace like Python's `split()`.
           const [name = '', ...rest] = between ? pair.split(between) : pair.trim().split(/\s+/);
           if (rest.length !== 1 || seen.has(name)) return [];
@@ -198,8 +201,8 @@ function attributeValueSplitter(given: XmlElement): Apply {
   };
 }
 
-function flatMapLimited(rows: readonly Row[], split: (row: Row) => Row[]): Row[] {
-  const result: Row[] = [];
+function flatMapLimited(rows: readonly OptionRow[], split: (row: OptionRow) => OptionRow[]): OptionRow[] {
+  const result: OptionRow[] = [];
   for (const row of rows) {
     result.push(...split(row));
     if (result.length > ROWS_MAX) return result.slice(0, ROWS_MAX);
@@ -211,15 +214,15 @@ function addValue(given: XmlElement): Apply {
   const value = required(given, 'value');
   const name = given.attributes.name ?? value;
   const index = given.attributes.index === undefined ? undefined : Number(given.attributes.index);
-  if (index !== undefined && !Number.isInteger(index)) throw malformed('index is not a whole number', given);
+  if (index !== undefined && !Number.isInteger(index)) throw invalidWrapperError('index is not a whole number', given);
   return (rows, columns) => rows.toSpliced(index ?? rows.length, 0, createRow(columns, value, name));
 }
 
 function removeValue(given: XmlElement): Apply {
   const { value, ref, meta_ref: metaRef, key, separator = ',' } = given.attributes;
-  const multiple = flag(given.attributes.multiple, false);
+  const multiple = parseXmlBoolean(given.attributes.multiple, false);
   if (value === undefined && ref === undefined && (metaRef === undefined || key === undefined)) {
-    throw malformed('<filter type="remove_value"> needs value, ref, or meta_ref and key', given);
+    throw invalidWrapperError('<filter type="remove_value"> needs value, ref, or meta_ref and key', given);
   }
   return (rows, columns, context) => {
     const texts =
@@ -240,7 +243,7 @@ function removeValue(given: XmlElement): Apply {
 
 function sortBy(given: XmlElement): Apply {
   const field = fieldOf(given, required(given, 'column'));
-  const direction = flag(given.attributes.reverse_sort_order, false) ? -1 : 1;
+  const direction = parseXmlBoolean(given.attributes.reverse_sort_order, false) ? -1 : 1;
   return (rows, columns) =>
     [...rows].sort((a, b) => {
       const [left, right] = [field(a, columns), field(b, columns)];
@@ -252,10 +255,10 @@ function dataTable(given: XmlElement): Apply {
   const table = required(given, 'table_name');
   const tableColumn = required(given, 'data_table_column');
   const field = fieldOf(given, required(given, 'column'));
-  const keep = flag(given.attributes.keep, true);
+  const keep = parseXmlBoolean(given.attributes.keep, true);
   return (rows, columns, context) => {
     const found = context.table(table);
-    const place = placeIn(found?.columns, tableColumn);
+    const place = resolveColumnIndex(found?.columns, tableColumn);
     if (!found || place === undefined) return rows;
     const values = new Set(found.rows.map((row) => row[place] ?? ''));
     return rows.filter((row) => values.has(field(row, columns)) === keep);

@@ -1,20 +1,20 @@
 /** Builds the form models of select-like parameters: lists of `[label, value, selected]`, or option trees. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { knownBuilds } from '../data-tables/known-builds.js';
+import { listKnownGenomeBuilds } from '../data-tables/known-builds.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
-import { flag } from '../wrapper/wrapper-xml.js';
-import { choicesOf, type OptionSource } from './dynamic-options.js';
-import { columnNumbers, groupTags } from './parameter-value.js';
-import { datasetsIn } from './scope.js';
+import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
+import { getSelectChoices, type OptionSource } from './dynamic-options.js';
+import { listGroupTagOptions, listSelectableColumns } from './parameter-value.js';
+import { resolveParameterDatasets } from './scope.js';
 
 /** Maximum number of datasets or collections that the form offers for one parameter. */
-export const CHOICES_MAX = 500;
+export const FORM_DATASET_CHOICES_MAX = 500;
 /** Maximum number of select options in a form. Higher than the limit for datasets, because genome tables are long. */
 const OPTIONS_MAX = 10_000;
 
-export function selectModel(parameter: LoadedParameter): JsonObject {
+export function buildSelectBaseModel(parameter: LoadedParameter): JsonObject {
   return {
     multiple: parameter.multiple ?? false,
     display: parameter.attributes.display ?? null,
@@ -23,19 +23,19 @@ export function selectModel(parameter: LoadedParameter): JsonObject {
 }
 
 /** Builds a select's form model with the current value marked. `missing` explains an empty option list. */
-export function selectOptions(
+export function buildSelectOptionsModel(
   parameter: LoadedParameter,
   value: JsonValue,
   source: OptionSource,
 ): { model: JsonObject; missing: string | undefined } {
   const { options, missing } =
     parameter.type === 'group_tag'
-      ? { options: groupTags(parameter, source), missing: undefined }
+      ? { options: listGroupTagOptions(parameter, source), missing: undefined }
       : parameter.type === 'genomebuild'
         ? { options: genomeBuilds(value, source), missing: undefined }
-        : choicesOf(parameter, source);
+        : getSelectChoices(parameter, source);
   const dynamic = parameter.dynamic !== undefined || parameter.type === 'group_tag';
-  return { model: { ...selectModel(parameter), options: listed(options, value, dynamic) }, missing };
+  return { model: { ...buildSelectBaseModel(parameter), options: listed(options, value, dynamic) }, missing };
 }
 
 function listed(options: readonly ToolOption[], value: JsonValue, dynamic: boolean): JsonValue[] {
@@ -49,30 +49,30 @@ function listed(options: readonly ToolOption[], value: JsonValue, dynamic: boole
 function genomeBuilds(value: JsonValue, { context }: OptionSource): ToolOption[] {
   const builds = new Map([['?', 'unspecified (?)']]);
   for (const { key, name } of context?.ownBuilds?.() ?? []) builds.set(key, `${name} (${key}) [Custom]`);
-  for (const [key, label] of knownBuilds(context?.tables)) if (!builds.has(key)) builds.set(key, label);
+  for (const [key, label] of listKnownGenomeBuilds(context?.tables)) if (!builds.has(key)) builds.set(key, label);
   const chosen = new Set((Array.isArray(value) ? value : [value]).map(String));
   for (const one of chosen) if (one !== 'null' && one !== '' && !builds.has(one)) builds.set(one, one);
   return [...builds].map(([build, name]) => ({ value: build, label: name, selected: chosen.has(build) }));
 }
 
-export function treeModel(parameter: LoadedParameter): JsonObject {
+export function buildDrillDownModel(parameter: LoadedParameter): JsonObject {
   const nodes = (tree: readonly ToolOptionNode[]): JsonObject[] =>
     tree.map(({ value, label, selected, children }) => ({ name: label, value, selected, options: nodes(children) }));
   return {
-    ...selectModel(parameter),
+    ...buildSelectBaseModel(parameter),
     hierarchy: parameter.attributes.hierarchy ?? null,
     options: nodes(parameter.tree ?? []),
   };
 }
 
 /** Builds the form model of a column parameter, offering the columns common to all datasets of `data_ref`. */
-export function columnsModel(parameter: LoadedParameter, value: JsonValue, source: OptionSource): JsonObject {
+export function buildColumnSelectModel(parameter: LoadedParameter, value: JsonValue, source: OptionSource): JsonObject {
   const { attributes } = parameter;
   const reference = attributes.data_ref ?? '';
-  const datasets = datasetsIn(source.scope.find(reference), source.context);
-  const isTrue = (name: string) => flag(attributes[name], false);
+  const datasets = resolveParameterDatasets(source.scope.find(reference), source.context);
+  const isTrue = (name: string) => parseXmlBoolean(attributes[name], false);
   const numerical = isTrue('numerical');
-  const [first, ...others] = datasets.map((dataset) => columnNumbers(dataset, numerical));
+  const [first, ...others] = datasets.map((dataset) => listSelectableColumns(dataset, numerical));
   const numbers = (first ?? []).filter((number) => others.every((list) => list.includes(number)));
   const names = isTrue('use_header_names') && datasets[0] ? columnNames(datasets[0], source) : [];
   const options = numbers.map((number): JsonValue => {
@@ -81,7 +81,7 @@ export function columnsModel(parameter: LoadedParameter, value: JsonValue, sourc
   });
   const chosen = value ?? (parameter.optional || numbers[0] === undefined ? null : String(numbers[0]));
   return {
-    ...selectModel(parameter),
+    ...buildSelectBaseModel(parameter),
     data_ref: reference,
     numerical,
     options,

@@ -1,15 +1,15 @@
 /** Parses a parameter's options from the wrapper: static `<option>` lists, option trees and dynamic `<options>`. */
-import type { Remote } from '../../remote/download.js';
-import { malformed, unsupported } from '../errors.js';
+import type { RemoteFileRequest } from '../../remote/download.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ToolOption, ToolOptionNode } from '../tool.js';
-import { columnPlaces } from '../wrapper/columns.js';
-import { element, elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { parseColumnIndexes } from '../wrapper/columns.js';
+import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { isObject, parseJson } from './data-reference.js';
-import { type OptionFilter, parseFilter } from './option-filters.js';
+import { type OptionFilter, parseOptionFilter } from './option-filters.js';
 
-export interface UrlSource {
+export interface UrlOptionSource {
   kind: 'url';
-  remote: Remote;
+  remote: RemoteFileRequest;
   /** JavaScript that turns the response into rows of a label and a value. */
   postprocess: string;
   /** The fetched rows. remote-choices.ts sets them in advance, because form building and validation are synchronous. */
@@ -23,7 +23,7 @@ export interface DynamicOptions {
     /** A file in `tool-data`, as used before Galaxy had data tables. */
     | { kind: 'file'; file: string }
     | { kind: 'dataset'; reference: string }
-    | UrlSource
+    | UrlOptionSource
     | { kind: 'filters' };
   /** Column indexes from `<column>` elements, in addition to the data table's own columns. */
   columns: ReadonlyMap<string, number>;
@@ -44,30 +44,32 @@ export interface DynamicOptions {
 const TREE_DEPTH_MAX = 20;
 const TREE_OPTIONS_MAX = 10_000;
 
-export function optionsOf(child: XmlElement): ToolOption[] {
-  return elements(child, 'option').map((option) => {
-    const label = textOf(option).trim();
+export function parseStaticOptions(child: XmlElement): ToolOption[] {
+  return childElements(child, 'option').map((option) => {
+    const label = elementText(option).trim();
     const value = option.attributes.value ?? label;
-    return { value, label: label || value, selected: flag(option.attributes.selected, false) };
+    return { value, label: label || value, selected: parseXmlBoolean(option.attributes.selected, false) };
   });
 }
 
 /** Parses the nested `<option>` elements of a drill_down parameter. */
-export function optionTreeOf(child: XmlElement): ToolOptionNode[] {
-  const parent = element(child, 'options');
+export function parseOptionTree(child: XmlElement): ToolOptionNode[] {
+  const parent = childElement(child, 'options');
   const source = parent && Object.keys(parent.attributes).find((name) => name.startsWith('from_'));
-  if (source) throw unsupported(`<options ${source}="${parent.attributes[source]}"> in a drill_down`, parent);
+  if (source)
+    throw unsupportedFeatureError(`<options ${source}="${parent.attributes[source]}"> in a drill_down`, parent);
   let count = 0;
   const read = (at: XmlElement, depth: number): ToolOptionNode[] => {
-    if (depth > TREE_DEPTH_MAX) throw malformed(`choices are nested more than ${TREE_DEPTH_MAX} deep`, at);
-    return elements(at, 'option').map((option) => {
-      if (++count > TREE_OPTIONS_MAX) throw malformed(`there are more than ${TREE_OPTIONS_MAX} choices`, option);
+    if (depth > TREE_DEPTH_MAX) throw invalidWrapperError(`choices are nested more than ${TREE_DEPTH_MAX} deep`, at);
+    return childElements(at, 'option').map((option) => {
+      if (++count > TREE_OPTIONS_MAX)
+        throw invalidWrapperError(`there are more than ${TREE_OPTIONS_MAX} choices`, option);
       const { value, name } = option.attributes;
-      if (value === undefined) throw malformed('an <option> of a drill_down needs a value', option);
+      if (value === undefined) throw invalidWrapperError('an <option> of a drill_down needs a value', option);
       return {
         value,
         label: name ?? value,
-        selected: flag(option.attributes.selected, false),
+        selected: parseXmlBoolean(option.attributes.selected, false),
         children: read(option, depth + 1),
       };
     });
@@ -76,26 +78,27 @@ export function optionTreeOf(child: XmlElement): ToolOptionNode[] {
 }
 
 /** Parses a dynamic `<options>` element. Returns undefined if it only contains static `<option>` elements. */
-export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined {
+export function parseDynamicOptions(given: XmlElement): DynamicOptions | undefined {
   const { attributes } = given;
   for (const refused of ['from_parameter', 'meta_file_key', 'transform_lines']) {
-    if (attributes[refused] !== undefined) throw unsupported(`<options ${refused}="${attributes[refused]}">`, given);
+    if (attributes[refused] !== undefined)
+      throw unsupportedFeatureError(`<options ${refused}="${attributes[refused]}">`, given);
   }
   const unknown = Object.keys(attributes).find((name) => name.startsWith('from_') && !KNOWN_SOURCES.has(name));
-  if (unknown) throw unsupported(`<options ${unknown}="${attributes[unknown]}">`, given);
+  if (unknown) throw unsupportedFeatureError(`<options ${unknown}="${attributes[unknown]}">`, given);
   const { from_data_table: table, from_dataset: dataset } = attributes;
   const file = attributes.from_file?.trim();
-  const filters = elements(given, 'filter').map(parseFilter);
+  const filters = childElements(given, 'filter').map(parseOptionFilter);
   const url = urlSourceOf(given);
   if (!url && !table && !file && !dataset && filters.length === 0) return undefined;
-  for (const child of elements(given)) {
-    if (!ALLOWED_CHILDREN.has(child.name)) throw unsupported(`<${child.name}> in <options>`, child);
+  for (const child of childElements(given)) {
+    if (!ALLOWED_CHILDREN.has(child.name)) throw unsupportedFeatureError(`<${child.name}> in <options>`, child);
   }
   const startsWith = attributes.startswith;
-  const written = elements(given, 'filter').map((filter) => filter.attributes);
+  const written = childElements(given, 'filter').map((filter) => filter.attributes);
   return {
     source: url ?? sourceOf(table, file, dataset),
-    columns: columnPlaces(given),
+    columns: parseColumnIndexes(given),
     separator: separatorOf(attributes.separator),
     startsWith,
     filters,
@@ -108,16 +111,16 @@ export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined 
   };
 }
 
-function urlSourceOf(given: XmlElement): UrlSource | undefined {
+function urlSourceOf(given: XmlElement): UrlOptionSource | undefined {
   const { from_url: url, request_method: method } = given.attributes;
   if (url === undefined) return undefined;
-  const text = (name: string) => textOf(element(given, name)).trim();
+  const text = (name: string) => elementText(childElement(given, name)).trim();
   // The options are fetched once for all users, so the request must not depend on the user.
   if (/\$\{?__user/.test(url + text('request_headers') + text('request_body'))) {
-    throw unsupported('<options from_url> that depends on the user', given);
+    throw unsupportedFeatureError('<options from_url> that depends on the user', given);
   }
   const written = parseJson(text('request_headers') || '{}');
-  if (!isObject(written)) throw malformed('<request_headers> must contain a JSON object', given);
+  if (!isObject(written)) throw invalidWrapperError('<request_headers> must contain a JSON object', given);
   const headers = Object.fromEntries(
     Object.entries(written).map(([name, value]) => [name.toLowerCase(), String(value)]),
   );

@@ -4,19 +4,19 @@
  */
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolOptionNode } from '../tool.js';
-import { flag } from '../wrapper/wrapper-xml.js';
-import type { Inputs, ParameterDefinition, Schemas } from './definition-types.js';
+import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
+import type { ParameterDefinition, ToolApiSchemas, ToolInputsResponse } from './definition-types.js';
 import type { ValidatorModel } from './validator-model.js';
 
-type TestDefinition = Schemas['ConditionalParameterModel']['test_parameter'];
-type When = Schemas['ConditionalWhen'];
+type TestDefinition = ToolApiSchemas['ConditionalParameterModel']['test_parameter'];
+type When = ToolApiSchemas['ConditionalWhen'];
 
 /** Narrows a group's parameters to Galaxy's own types; the API type also allows CWL parameters. */
-export function within(parameters: Inputs): ParameterDefinition[] {
+export function excludeCwlParameters(parameters: ToolInputsResponse): ParameterDefinition[] {
   return parameters.filter((one): one is ParameterDefinition => one.parameter_type.startsWith('gx_'));
 }
 
-export function parameterDefinitions(parameters: readonly LoadedParameter[]): ParameterDefinition[] {
+export function buildParameterDefinitions(parameters: readonly LoadedParameter[]): ParameterDefinition[] {
   return parameters.map(definition);
 }
 
@@ -35,7 +35,7 @@ function definition(parameter: LoadedParameter): ParameterDefinition {
         ...common,
         parameter_type: 'gx_text',
         type,
-        area: flag(attributes.area, false),
+        area: parseXmlBoolean(attributes.area, false),
         value: textOrNull(value),
         default_options: options(parameter),
         validators: validators(parameter, ['length', 'regex', 'expression', 'empty_field']),
@@ -102,10 +102,10 @@ function definition(parameter: LoadedParameter): ParameterDefinition {
         ...common,
         parameter_type: 'gx_section',
         type,
-        parameters: parameterDefinitions(parameter.inputs ?? []),
+        parameters: buildParameterDefinitions(parameter.inputs ?? []),
       };
     case 'repeat': {
-      const inner = parameterDefinitions(parameter.inputs ?? []);
+      const inner = buildParameterDefinitions(parameter.inputs ?? []);
       return { ...common, parameter_type: 'gx_repeat', type, parameters: inner, min, max };
     }
     case 'conditional': {
@@ -133,7 +133,7 @@ function commonOf({ name, type, label, help, optional, attributes, dynamic }: Lo
   };
 }
 
-function boolean(parameter: LoadedParameter): Schemas['BooleanParameterModel'] {
+function boolean(parameter: LoadedParameter): ToolApiSchemas['BooleanParameterModel'] {
   const { attributes, value, optional } = parameter;
   const hasDefault = attributes.checked !== undefined || attributes.value !== undefined;
   return {
@@ -146,7 +146,10 @@ function boolean(parameter: LoadedParameter): Schemas['BooleanParameterModel'] {
   };
 }
 
-function select(parameter: LoadedParameter, choices: Schemas['LabelValue'][] | null): Schemas['SelectParameterModel'] {
+function select(
+  parameter: LoadedParameter,
+  choices: ToolApiSchemas['LabelValue'][] | null,
+): ToolApiSchemas['SelectParameterModel'] {
   return {
     ...commonOf(parameter),
     is_dynamic: choices === null,
@@ -179,8 +182,8 @@ function whens({ cases = [] }: LoadedParameter, test: TestDefinition): When[] {
   const defaultCase = test.type === 'boolean' ? (test.value ?? false) : defaultChoice(test);
   const found = new Map<boolean | string, When['parameters']>();
   for (const { value, inputs } of cases) {
-    const chosen = test.type === 'boolean' ? value === test.truevalue || flag(value, false) : value;
-    if (!found.has(chosen)) found.set(chosen, parameterDefinitions(inputs));
+    const chosen = test.type === 'boolean' ? value === test.truevalue || parseXmlBoolean(value, false) : value;
+    if (!found.has(chosen)) found.set(chosen, buildParameterDefinitions(inputs));
   }
   const choices = test.type === 'boolean' ? [true, false] : (test.options ?? []).map(({ value }) => value);
   for (const choice of choices) if (!found.has(choice)) found.set(choice, []);
@@ -191,15 +194,15 @@ function whens({ cases = [] }: LoadedParameter, test: TestDefinition): When[] {
   }));
 }
 
-export function defaultChoice({ options, optional }: Schemas['SelectParameterModel']): string | undefined {
+export function defaultChoice({ options, optional }: ToolApiSchemas['SelectParameterModel']): string | undefined {
   return options?.find(({ selected }) => selected)?.value ?? (optional ? undefined : options?.[0]?.value);
 }
 
-function options({ options = [] }: LoadedParameter): Schemas['LabelValue'][] {
+function options({ options = [] }: LoadedParameter): ToolApiSchemas['LabelValue'][] {
   return options.map(({ label, value, selected }) => ({ label, value, selected }));
 }
 
-function branches(tree: readonly ToolOptionNode[]): Schemas['DrillDownOptionsDict'][] {
+function branches(tree: readonly ToolOptionNode[]): ToolApiSchemas['DrillDownOptionsDict'][] {
   return tree.map(({ label, value, selected, children }) => ({
     name: label,
     value,

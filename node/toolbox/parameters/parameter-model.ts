@@ -7,15 +7,28 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';
-import { flag } from '../wrapper/wrapper-xml.js';
-import { collectionChoice, datasetChoice, fittingCollections, fittingDatasets } from './data-model.js';
-import { isObject, type Reference, readReferences } from './data-reference.js';
-import { wrongWith } from './dataset-check.js';
-import { type OptionSource, optionSource } from './dynamic-options.js';
-import { columnsModel, selectOptions, treeModel } from './option-model.js';
-import { checkValue, defaultValue } from './parameter-value.js';
-import { chosenCase, type Given, givenOf, inside, instancesIn, lookUp, repeatDefault } from './parameters.js';
-import { collectionOf, Scope } from './scope.js';
+import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
+import {
+  listCompatibleCollections,
+  listCompatibleDatasets,
+  toCollectionFormOption,
+  toDatasetFormOption,
+} from './data-model.js';
+import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
+import { validateInputDataset } from './dataset-check.js';
+import { createOptionSource, type OptionSource } from './dynamic-options.js';
+import { buildColumnSelectModel, buildDrillDownModel, buildSelectOptionsModel } from './option-model.js';
+import { checkParameterValue, defaultValue } from './parameter-value.js';
+import {
+  findActiveCaseIndex,
+  getDefaultRepeatCount,
+  getRepeatInstances,
+  getSubmittedGroup,
+  getSubmittedValue,
+  indexSubmittedInputs,
+  type SubmittedInputs,
+} from './parameters.js';
+import { ParameterScope, resolveCollectionReference } from './scope.js';
 
 const MODEL_CLASSES: Record<LoadedParameter['type'], string> = {
   data: 'DataToolParameter',
@@ -39,7 +52,7 @@ const MODEL_CLASSES: Record<LoadedParameter['type'], string> = {
   rules: 'RulesListToolParameter',
 };
 
-export interface ModelDeps {
+export interface ParameterModelDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
   /** Finds implicit conversions. If absent, only directly compatible datasets are offered. */
   converterFor?: FindConverter;
@@ -48,28 +61,28 @@ export interface ModelDeps {
 }
 
 /** Form values by flat parameter path (`queries_0|input2`), as the client posts them. */
-export type StateInputs = Record<string, JsonValue>;
+export type FlatFormState = Record<string, JsonValue>;
 
-export class ParameterModels {
+export class ParameterModelBuilder {
   /** Error messages for invalid user input, by parameter path. */
   readonly errors: Record<string, string> = {};
   private choices: ToolDataset[] | undefined;
   private collections: readonly ToolCollection[] | undefined;
-  private readonly scope = new Scope();
+  private readonly scope = new ParameterScope();
   private referencedNames: ReadonlySet<string> | undefined;
 
-  constructor(private readonly deps: ModelDeps) {}
+  constructor(private readonly deps: ParameterModelDeps) {}
 
-  group(parameters: readonly LoadedParameter[], given: Given, prefix = ''): JsonObject[] {
+  group(parameters: readonly LoadedParameter[], given: SubmittedInputs, prefix = ''): JsonObject[] {
     this.referencedNames ??= findReferencedNames(parameters);
     const state: JsonObject = {};
-    this.scope.enter(state, (name) => lookUp(given, name));
+    this.scope.enter(state, (name) => getSubmittedValue(given, name));
     const models = parameters.map((parameter) => this.one(parameter, given, prefix, state));
     this.scope.leave();
     return models;
   }
 
-  private one(parameter: LoadedParameter, given: Given, prefix: string, group: JsonObject): JsonObject {
+  private one(parameter: LoadedParameter, given: SubmittedInputs, prefix: string, group: JsonObject): JsonObject {
     const { name } = parameter;
     const base = {
       model_class: MODEL_CLASSES[parameter.type],
@@ -80,18 +93,25 @@ export class ParameterModels {
     const path = prefix + name;
     switch (parameter.type) {
       case 'conditional':
-        return { ...base, ...this.conditional(parameter, inside(given, name, lookUp(given, name)), path) };
+        return {
+          ...base,
+          ...this.conditional(parameter, getSubmittedGroup(given, name, getSubmittedValue(given, name)), path),
+        };
       case 'section':
         return {
           ...base,
           title: parameter.label,
-          expanded: flag(parameter.attributes.expanded, false),
-          inputs: this.group(parameter.inputs ?? [], inside(given, name, lookUp(given, name)), `${path}|`),
+          expanded: parseXmlBoolean(parameter.attributes.expanded, false),
+          inputs: this.group(
+            parameter.inputs ?? [],
+            getSubmittedGroup(given, name, getSubmittedValue(given, name)),
+            `${path}|`,
+          ),
         };
       case 'repeat':
         return { ...base, ...this.repeat(parameter, given, path) };
       default: {
-        const submitted = lookUp(given, name);
+        const submitted = getSubmittedValue(given, name);
         const { state, model } = this.simple(parameter, submitted, path);
         group[name] = state;
         return { ...base, ...model };
@@ -99,13 +119,13 @@ export class ParameterModels {
     }
   }
 
-  private conditional(parameter: LoadedParameter, given: Given, path: string): JsonObject {
+  private conditional(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonObject {
     const { test, cases = [] } = parameter;
     if (!test) return {};
     const state: JsonObject = {};
     this.scope.enter(state);
     const testModel = this.one(test, given, `${path}|`, state);
-    const current = chosenCase(parameter, state[test.name] ?? null);
+    const current = findActiveCaseIndex(parameter, state[test.name] ?? null);
     const models = cases.map(({ value, inputs }, index) => ({
       model_class: 'ConditionalWhen',
       value,
@@ -116,22 +136,24 @@ export class ParameterModels {
     return { test_param: { ...testModel, refresh_on_change: true }, cases: models };
   }
 
-  private repeat(parameter: LoadedParameter, given: Given, path: string): JsonObject {
+  private repeat(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonObject {
     const { min = 0, max, inputs = [] } = parameter;
     return {
       title: parameter.label,
       min,
       max: max ?? null,
-      default: repeatDefault(parameter),
+      default: getDefaultRepeatCount(parameter),
       inputs: this.blank(inputs, `${path}_0|`),
-      cache: instancesIn(given, parameter).map((instance, index) => this.group(inputs, instance, `${path}_${index}|`)),
+      cache: getRepeatInstances(given, parameter).map((instance, index) =>
+        this.group(inputs, instance, `${path}_${index}|`),
+      ),
     };
   }
 
   /** Builds parameter models with default values, discarding errors: the user did not enter those values. */
   private blank(parameters: readonly LoadedParameter[], prefix: string): JsonObject[] {
     const before = { ...this.errors };
-    const models = this.group(parameters, givenOf({}), prefix);
+    const models = this.group(parameters, indexSubmittedInputs({}), prefix);
     for (const path of Object.keys(this.errors)) if (!Object.hasOwn(before, path)) delete this.errors[path];
     Object.assign(this.errors, before);
     return models;
@@ -142,13 +164,14 @@ export class ParameterModels {
     submitted: JsonValue | undefined,
     path: string,
   ): { state: JsonValue; model: JsonObject } {
-    const source = optionSource(this.deps.context, this.scope);
+    const source = createOptionSource(this.deps.context, this.scope);
     const common: JsonObject = {
       argument: parameter.attributes.argument ?? null,
       label: parameter.label,
       help_format: 'html',
       refresh_on_change:
-        flag(parameter.attributes.refresh_on_change, false) || (this.referencedNames?.has(parameter.name) ?? false),
+        parseXmlBoolean(parameter.attributes.refresh_on_change, false) ||
+        (this.referencedNames?.has(parameter.name) ?? false),
       optional: parameter.optional,
       hidden: ['hidden', 'hidden_data', 'baseurl'].includes(parameter.type),
       is_dynamic: parameter.dynamic !== undefined || DEPENDENT_TYPES.has(parameter.type),
@@ -156,7 +179,7 @@ export class ParameterModels {
     if (parameter.type === 'data' || parameter.type === 'hidden_data' || parameter.type === 'data_collection') {
       return this.data(parameter, submitted, path, common, source);
     }
-    const checked = submitted === undefined ? undefined : checkValue(parameter, submitted, source);
+    const checked = submitted === undefined ? undefined : checkParameterValue(parameter, submitted, source);
     if (checked && 'wrong' in checked) this.errors[path] = checked.wrong;
     const fallback = defaultValue(parameter, source) ?? null;
     const value = checked && 'value' in checked ? checked.value : checked ? (submitted ?? null) : fallback;
@@ -180,7 +203,7 @@ export class ParameterModels {
         return { min: parameter.min ?? null, max: parameter.max ?? null, datalist: [] };
       case 'text':
         return {
-          area: flag(parameter.attributes.area, false),
+          area: parseXmlBoolean(parameter.attributes.area, false),
           datalist: (parameter.options ?? []).map((option) => ({ value: option.value, label: option.label })),
         };
       case 'boolean':
@@ -191,14 +214,14 @@ export class ParameterModels {
       case 'select':
       case 'group_tag':
       case 'genomebuild': {
-        const { model, missing } = selectOptions(parameter, value, source);
+        const { model, missing } = buildSelectOptionsModel(parameter, value, source);
         if (missing !== undefined && !parameter.optional) this.errors[path] ??= missing;
         return model;
       }
       case 'drill_down':
-        return treeModel(parameter);
+        return buildDrillDownModel(parameter);
       case 'data_column':
-        return columnsModel(parameter, value, source);
+        return buildColumnSelectModel(parameter, value, source);
       case 'rules':
         return { target: parameter.attributes.data_ref ?? null };
       default:
@@ -220,9 +243,9 @@ export class ParameterModels {
     // List the history lazily, so that forms without data parameters do not read it.
     this.choices ??= (context?.choices() ?? []).filter(({ content }) => content?.state !== 'error');
     this.collections ??= context?.collections?.() ?? [];
-    const datasets = isCollection ? [] : fittingDatasets(parameter, this.choices, fitting, source);
-    const collections = fittingCollections(parameter, this.collections, fitting);
-    const offered = collections.map(({ collection, mapOver }) => collectionChoice(collection, mapOver));
+    const datasets = isCollection ? [] : listCompatibleDatasets(parameter, this.choices, fitting, source);
+    const collections = listCompatibleCollections(parameter, this.collections, fitting);
+    const offered = collections.map(({ collection, mapOver }) => toCollectionFormOption(collection, mapOver));
     const [first] = isCollection ? [offered.find((one) => one.map_over_type === null) ?? offered[0]] : datasets;
     const values = this.chosen(parameter, submitted, path) ?? (parameter.optional || !first ? [] : [first]);
     const batch = batchKeys(submitted);
@@ -249,7 +272,7 @@ export class ParameterModels {
   /** Returns the user's selected datasets and collections as form options, or undefined if there is no selection. */
   private chosen(parameter: LoadedParameter, submitted: JsonValue | undefined, path: string): JsonObject[] | undefined {
     if (submitted === undefined) return undefined;
-    const read = readReferences(submitted);
+    const read = parseDataReferences(submitted);
     if ('wrong' in read) {
       this.errors[path] = read.wrong;
       return undefined;
@@ -260,23 +283,23 @@ export class ParameterModels {
     return values.length > 0 || parameter.optional ? values : undefined;
   }
 
-  private choice(parameter: LoadedParameter, reference: Reference, path: string): JsonObject | undefined {
+  private choice(parameter: LoadedParameter, reference: DataInputReference, path: string): JsonObject | undefined {
     const { context } = this.deps;
     const dataset = reference.src === 'hda' ? context?.dataset(reference.id) : undefined;
     if (dataset && context) {
-      const wrong = wrongWith(dataset, parameter, context, this.deps.converterFor);
+      const wrong = validateInputDataset(dataset, parameter, context, this.deps.converterFor);
       if (wrong !== undefined) this.errors[path] = wrong;
-      return datasetChoice(dataset);
+      return toDatasetFormOption(dataset);
     }
     const { src, id, mapOver = null } = reference;
     if (src === 'hda' || !context) return this.reportMissing(path);
     const element = src === 'dce' ? context.element?.(id) : undefined;
     if (element && 'dataset' in element) {
-      return { ...datasetChoice(element.dataset), id, name: element.identifier, src, map_over_type: mapOver };
+      return { ...toDatasetFormOption(element.dataset), id, name: element.identifier, src, map_over_type: mapOver };
     }
-    const collection = collectionOf(reference, context);
+    const collection = resolveCollectionReference(reference, context);
     if (!collection) return this.reportMissing(path);
-    return { ...collectionChoice({ ...collection, id }, mapOver, src), keep: true };
+    return { ...toCollectionFormOption({ ...collection, id }, mapOver, src), keep: true };
   }
 
   private reportMissing(path: string): undefined {
@@ -339,9 +362,9 @@ function textValue(value: JsonValue, options: JsonValue | undefined): string {
 }
 
 /** Flattens a form's values into a map by parameter path (`queries_0|input2`). */
-export function stateInputs(models: readonly JsonObject[]): StateInputs {
-  const state: StateInputs = {};
-  nestedState(models, (model, path) => {
+export function flattenFormState(models: readonly JsonObject[]): FlatFormState {
+  const state: FlatFormState = {};
+  buildNestedFormState(models, (model, path) => {
     state[path] = model.value ?? null;
     return null;
   });
@@ -352,14 +375,14 @@ export function stateInputs(models: readonly JsonObject[]): StateInputs {
  * Builds the nested tool state of a form, with only the active case of each conditional. `valueFor` supplies each
  * parameter's value.
  */
-export function nestedState(
+export function buildNestedFormState(
   models: readonly JsonObject[],
   valueFor: (model: JsonObject, path: string) => JsonValue,
   prefix = '',
 ): JsonObject {
   const state: JsonObject = {};
   const within = (inner: JsonValue | undefined, path: string) =>
-    nestedState(listOf(inner) as JsonObject[], valueFor, `${path}|`);
+    buildNestedFormState(listOf(inner) as JsonObject[], valueFor, `${path}|`);
   for (const model of models) {
     const name = String(model.name);
     const path = `${prefix}${name}`;

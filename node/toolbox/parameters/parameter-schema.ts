@@ -4,23 +4,28 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { ParameterDefinition } from './definition-types.js';
-import { defaultChoice, within } from './parameter-definitions.js';
-import { dataReference, rulesReference, type SchemaKind, SHARED } from './parameter-schema-data.js';
+import { defaultChoice, excludeCwlParameters } from './parameter-definitions.js';
+import {
+  buildDataParameterSchema,
+  buildRulesParameterSchema,
+  type SchemaKind,
+  SHARED_SCHEMA_DEFINITIONS,
+} from './parameter-schema-data.js';
 
 type DefinitionOfType<Type extends ParameterDefinition['type']> = Extract<ParameterDefinition, { type: Type }>;
 
 /** Builds the OpenAPI document that the user tool editor uses to autocomplete `inputs.`. */
-export function runtimeModel(parameters: readonly ParameterDefinition[]): JsonObject {
+export function buildRuntimeInputsSchema(parameters: readonly ParameterDefinition[]): JsonObject {
   const kind = 'job_runtime';
   return {
     openapi: '3.1.0',
     info: { title: 'Inputs of a tool, as its expressions see them', version: '1' },
     paths: {},
-    components: { schemas: { inputs: group(parameters, kind), ...SHARED[kind] } },
+    components: { schemas: { inputs: group(parameters, kind), ...SHARED_SCHEMA_DEFINITIONS[kind] } },
   };
 }
 
-export function parameterSchema(
+export function buildParameterSchema(
   parameters: readonly ParameterDefinition[],
   kind: Exclude<SchemaKind, 'job_runtime'>,
 ): JsonObject {
@@ -28,7 +33,7 @@ export function parameterSchema(
     $schema: 'https://json-schema.org/draft/2020-12/schema',
     title: 'Inputs',
     ...group(parameters, kind),
-    $defs: SHARED[kind],
+    $defs: SHARED_SCHEMA_DEFINITIONS[kind],
   };
 }
 
@@ -71,12 +76,14 @@ function isRequired(parameter: ParameterDefinition, kind: SchemaKind): boolean {
     case 'drill_down':
       return !optional && !anySelected(parameter.options ?? []);
     case 'section':
-      return within(parameter.parameters).some((inner) => isRequired(inner, kind));
+      return excludeCwlParameters(parameter.parameters).some((inner) => isRequired(inner, kind));
     case 'repeat':
-      return (parameter.min ?? 0) > 0 && within(parameter.parameters).some((inner) => isRequired(inner, kind));
+      return (
+        (parameter.min ?? 0) > 0 && excludeCwlParameters(parameter.parameters).some((inner) => isRequired(inner, kind))
+      );
     case 'conditional':
       return parameter.whens.some(
-        (when) => when.is_default_when && within(when.parameters).some((one) => isRequired(one, kind)),
+        (when) => when.is_default_when && excludeCwlParameters(when.parameters).some((one) => isRequired(one, kind)),
       );
     default:
       return false;
@@ -119,14 +126,18 @@ function valueSchema(parameter: ParameterDefinition, kind: SchemaKind): JsonObje
     case 'directory':
       return { type: 'string', format: 'uri' };
     case 'rules':
-      return rulesReference(kind);
+      return buildRulesParameterSchema(kind);
     case 'data':
     case 'data_collection':
-      return orNull(dataReference(parameter, kind), parameter);
+      return orNull(buildDataParameterSchema(parameter, kind), parameter);
     case 'section':
-      return group(within(parameter.parameters), kind);
+      return group(excludeCwlParameters(parameter.parameters), kind);
     case 'repeat':
-      return { type: 'array', items: group(within(parameter.parameters), kind), ...instances(parameter, kind) };
+      return {
+        type: 'array',
+        items: group(excludeCwlParameters(parameter.parameters), kind),
+        ...instances(parameter, kind),
+      };
     case 'conditional':
       return conditional(parameter, kind);
   }
@@ -141,12 +152,12 @@ function conditional({ test_parameter: test, whens }: DefinitionOfType<'conditio
   const cases = whens.map(
     ({ discriminator, parameters }): JsonObject => ({
       title: `When ${test.name} = ${discriminator}`,
-      ...group(within(parameters), kind, { [test.name]: { ...labels, const: discriminator } }),
+      ...group(excludeCwlParameters(parameters), kind, { [test.name]: { ...labels, const: discriminator } }),
     }),
   );
   const standard = kind === 'job_runtime' ? undefined : whens.find(({ is_default_when }) => is_default_when);
   const absent: JsonObject[] = standard
-    ? [{ title: `When ${test.name} is absent`, ...group(within(standard.parameters), kind) }]
+    ? [{ title: `When ${test.name} is absent`, ...group(excludeCwlParameters(standard.parameters), kind) }]
     : [];
   return { oneOf: [...cases, ...absent] };
 }

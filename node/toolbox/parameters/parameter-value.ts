@@ -4,13 +4,13 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
-import { flag } from '../wrapper/wrapper-xml.js';
+import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { isObject, parseJson } from './data-reference.js';
-import { choicesOf, type OptionSource } from './dynamic-options.js';
-import { heldFloat, pythonFloat } from './python-number.js';
-import { datasetsIn, NO_SCOPE } from './scope.js';
+import { getSelectChoices, type OptionSource } from './dynamic-options.js';
+import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
+import { EMPTY_PARAMETER_SCOPE, resolveParameterDatasets } from './scope.js';
 
-export type Checked = { value: JsonValue } | { wrong: string };
+export type ParameterCheckResult = { value: JsonValue } | { wrong: string };
 
 const TEXT_CHARS_MAX = 32_768;
 const CHOICES_SHOWN_MAX = 10;
@@ -21,17 +21,22 @@ const TRUE = new Set(['true', 'yes', 'on', '1']);
 const FALSE = new Set(['false', 'no', 'off', '0', '', 'none']);
 
 /** An option source for callers that have no history and no data tables. */
-export const NO_SOURCE: OptionSource = { context: undefined, scope: NO_SCOPE };
+export const EMPTY_OPTION_SOURCE: OptionSource = { context: undefined, scope: EMPTY_PARAMETER_SCOPE };
 
 /** Returns a parameter's default value, or undefined if the user must provide one. */
-export function defaultValue(parameter: LoadedParameter, source: OptionSource = NO_SOURCE): JsonValue | undefined {
+export function defaultValue(
+  parameter: LoadedParameter,
+  source: OptionSource = EMPTY_OPTION_SOURCE,
+): JsonValue | undefined {
   switch (parameter.type) {
     case 'select':
-      return defaultChoice(parameter, choicesOf(parameter, source).options);
+      return defaultChoice(parameter, getSelectChoices(parameter, source).options);
     case 'group_tag':
-      return defaultChoice(parameter, groupTags(parameter, source));
+      return defaultChoice(parameter, listGroupTagOptions(parameter, source));
     case 'drill_down':
-      return defaultChoice({ ...parameter, optional: true }, flatTree(parameter.tree ?? [])) ?? noChoice(parameter);
+      return (
+        defaultChoice({ ...parameter, optional: true }, flattenOptionTree(parameter.tree ?? [])) ?? noChoice(parameter)
+      );
     case 'data_column': {
       if (parameter.value !== undefined)
         return parameter.multiple ? String(parameter.value).split(',') : String(parameter.value);
@@ -54,12 +59,12 @@ export function defaultValue(parameter: LoadedParameter, source: OptionSource = 
 
 /** Returns the default column as Galaxy does: the first selectable column of the `data_ref` dataset. */
 function firstColumn({ attributes }: LoadedParameter, { scope, context }: OptionSource): string {
-  const [dataset] = datasetsIn(scope.find(attributes.data_ref ?? ''), context);
-  const isNumerical = flag(attributes.numerical, false);
-  return String((dataset ? columnNumbers(dataset, isNumerical)[0] : undefined) ?? 1);
+  const [dataset] = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
+  const isNumerical = parseXmlBoolean(attributes.numerical, false);
+  return String((dataset ? listSelectableColumns(dataset, isNumerical)[0] : undefined) ?? 1);
 }
 
-export function columnNumbers({ content }: ToolDataset, numerical: boolean): number[] {
+export function listSelectableColumns({ content }: ToolDataset, numerical: boolean): number[] {
   const { columns, column_types: given } = content?.metadata ?? {};
   const count = typeof columns === 'number' ? columns : 0;
   const types = Array.isArray(given) ? given : [];
@@ -79,13 +84,13 @@ function defaultChoice(parameter: LoadedParameter, options: readonly ToolOption[
 }
 
 /** Flattens a drill_down option tree, with parents before their children. */
-export function flatTree(tree: readonly ToolOptionNode[]): ToolOption[] {
-  return tree.flatMap(({ children, ...option }) => [option, ...flatTree(children)]);
+export function flattenOptionTree(tree: readonly ToolOptionNode[]): ToolOption[] {
+  return tree.flatMap(({ children, ...option }) => [option, ...flattenOptionTree(children)]);
 }
 
 /** Returns the `group:` tags of the parameter's `data_ref` datasets as options. */
-export function groupTags(parameter: LoadedParameter, { context, scope }: OptionSource): ToolOption[] {
-  const datasets = datasetsIn(scope.find(parameter.attributes.data_ref ?? ''), context);
+export function listGroupTagOptions(parameter: LoadedParameter, { context, scope }: OptionSource): ToolOption[] {
+  const datasets = resolveParameterDatasets(scope.find(parameter.attributes.data_ref ?? ''), context);
   const names = datasets.flatMap(({ record }) =>
     (record.tags ?? []).flatMap((tag) => (tag.startsWith('group:') ? [tag.slice('group:'.length)] : [])),
   );
@@ -93,11 +98,11 @@ export function groupTags(parameter: LoadedParameter, { context, scope }: Option
 }
 
 /** Checks a value against the parameter's type and validators. If `raw` is undefined, the default is used. */
-export function checkValue(
+export function checkParameterValue(
   parameter: LoadedParameter,
   raw: JsonValue | undefined,
-  source: OptionSource = NO_SOURCE,
-): Checked {
+  source: OptionSource = EMPTY_OPTION_SOURCE,
+): ParameterCheckResult {
   const given = raw === undefined ? defaultValue(parameter, source) : raw;
   if (given === undefined) return { wrong: missingValue(parameter, source) };
   const typed = checkType(parameter, given, source);
@@ -107,7 +112,7 @@ export function checkValue(
 }
 
 function missingValue(parameter: LoadedParameter, source: OptionSource): string {
-  const missing = parameter.type === 'select' ? choicesOf(parameter, source).missing : undefined;
+  const missing = parameter.type === 'select' ? getSelectChoices(parameter, source).missing : undefined;
   return `“${parameter.label || parameter.name}” needs a value.${missing ? ` ${missing}` : ''}`;
 }
 
@@ -131,7 +136,7 @@ function runValidators(
 
 const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'drill_down', 'group_tag']);
 
-function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionSource): Checked {
+function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionSource): ParameterCheckResult {
   switch (parameter.type) {
     case 'integer':
     case 'float':
@@ -141,20 +146,20 @@ function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionS
     case 'select':
       return checkSelect(parameter, given, source);
     case 'group_tag':
-      return checkChoice(parameter, given, groupTags(parameter, source));
+      return checkChoice(parameter, given, listGroupTagOptions(parameter, source));
     case 'drill_down':
-      return checkChoice(parameter, given, flatTree(parameter.tree ?? []));
+      return checkChoice(parameter, given, flattenOptionTree(parameter.tree ?? []));
     case 'data_column':
       return checkColumn(
         parameter,
-        (given === null || given === '') && flag(parameter.attributes.accept_default, false)
+        (given === null || given === '') && parseXmlBoolean(parameter.attributes.accept_default, false)
           ? (parameter.value ?? 1)
           : given,
       );
     case 'color':
       if (typeof given === 'string' && /^#[0-9a-fA-F]{6}$/.test(given)) return { value: given };
       if ((given === null || given === '') && parameter.optional) return { value: null };
-      return { wrong: `${shown(given)} is not a colour: write it as #rrggbb.` };
+      return { wrong: `${quoteValueForMessage(given)} is not a colour: write it as #rrggbb.` };
     case 'genomebuild':
       return checkBuild(parameter, given);
     case 'rules':
@@ -164,25 +169,25 @@ function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionS
   }
 }
 
-function checkBuild(parameter: LoadedParameter, given: JsonValue): Checked {
+function checkBuild(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
   const isBuild = (one: JsonValue) => typeof one === 'string' && /^[\w.?+-]{1,255}$/.test(one);
   if (given === null && parameter.optional) return { value: null };
   const values = Array.isArray(given) ? given : [given];
   const wrong = values.find((one) => !isBuild(one));
-  if (wrong !== undefined) return { wrong: `${shown(wrong)} is not a genome build.` };
+  if (wrong !== undefined) return { wrong: `${quoteValueForMessage(wrong)} is not a genome build.` };
   if (parameter.multiple) return { value: values };
   return values.length === 1 ? { value: values[0] ?? null } : { wrong: 'Select exactly one genome build.' };
 }
 
 /** Checks only that the rules are an object. Their contents are validated when they are applied. */
-function checkRules(given: JsonValue): Checked {
+function checkRules(given: JsonValue): ParameterCheckResult {
   const rules = typeof given === 'string' ? parseJson(given) : given;
   return isObject(rules)
     ? { value: rules }
     : { wrong: 'The rules must be an object with the keys "rules" and "mapping".' };
 }
 
-function checkText(parameter: LoadedParameter, given: JsonValue): Checked {
+function checkText(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
   if (given === null) return { value: parameter.optional ? null : '' };
   if (typeof given === 'object') return { wrong: 'The value must be text.' };
   const text = String(given);
@@ -191,7 +196,7 @@ function checkText(parameter: LoadedParameter, given: JsonValue): Checked {
   return { value: text };
 }
 
-function checkNumber(parameter: LoadedParameter, given: JsonValue): Checked {
+function checkNumber(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
   const whole = parameter.type === 'integer';
   const text = typeof given === 'number' ? String(given) : typeof given === 'string' ? given.trim() : given;
   if (text === null || text === '') {
@@ -199,17 +204,17 @@ function checkNumber(parameter: LoadedParameter, given: JsonValue): Checked {
     return { wrong: `Enter a ${whole ? 'whole ' : ''}number.` };
   }
   const isNumber = typeof text === 'string' && (!whole || /^[+-]?\d+(?:\.0*)?$/.test(text));
-  const number = isNumber ? pythonFloat(text) : Number.NaN;
+  const number = isNumber ? parsePythonFloat(text) : Number.NaN;
   if (Number.isNaN(number) || (whole && !Number.isSafeInteger(number))) {
-    return { wrong: `${shown(given)} is not a ${whole ? 'whole ' : ''}number.` };
+    return { wrong: `${quoteValueForMessage(given)} is not a ${whole ? 'whole ' : ''}number.` };
   }
   const { min, max } = parameter;
   if (min !== undefined && number < min) return { wrong: `The value must be at least ${min}; it is ${number}.` };
   if (max !== undefined && number > max) return { wrong: `The value must be at most ${max}; it is ${number}.` };
-  return { value: heldFloat(number) };
+  return { value: encodeFloatForJson(number) };
 }
 
-function checkBoolean(parameter: LoadedParameter, given: JsonValue): Checked {
+function checkBoolean(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
   if (typeof given === 'boolean' || (given === null && parameter.optional)) return { value: given };
   const text = given === null ? '' : typeof given === 'object' ? undefined : String(given);
   const { truevalue, falsevalue } = parameter.attributes;
@@ -218,11 +223,11 @@ function checkBoolean(parameter: LoadedParameter, given: JsonValue): Checked {
     if (TRUE.has(text.toLowerCase())) return { value: true };
     if (text === falsevalue || FALSE.has(text.toLowerCase())) return { value: false };
   }
-  return { wrong: `The value must be true or false, not ${shown(given)}.` };
+  return { wrong: `The value must be true or false, not ${quoteValueForMessage(given)}.` };
 }
 
-function checkSelect(parameter: LoadedParameter, given: JsonValue, source: OptionSource): Checked {
-  const { options, known, missing } = choicesOf(parameter, source);
+function checkSelect(parameter: LoadedParameter, given: JsonValue, source: OptionSource): ParameterCheckResult {
+  const { options, known, missing } = getSelectChoices(parameter, source);
   const checked = checkChoice(parameter, given, options);
   if (!('wrong' in checked)) return checked;
   // The options come from a dataset that cannot be read yet, so accept the value without checking it against them.
@@ -230,7 +235,7 @@ function checkSelect(parameter: LoadedParameter, given: JsonValue, source: Optio
   return missing === undefined ? checked : { wrong: `${checked.wrong} ${missing}` };
 }
 
-function acceptUnverifiedChoice(parameter: LoadedParameter, given: JsonValue): Checked {
+function acceptUnverifiedChoice(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
   const values = Array.isArray(given) ? given : parameter.multiple ? String(given).split(',') : [given];
   if (values.length > CHOICES_MAX) return { wrong: `Select at most ${CHOICES_MAX} options.` };
   for (const value of values) {
@@ -242,16 +247,20 @@ function acceptUnverifiedChoice(parameter: LoadedParameter, given: JsonValue): C
   return values.length === 1 ? { value: String(values[0]) } : { wrong: 'Select exactly one option.' };
 }
 
-function checkChoice(parameter: LoadedParameter, given: JsonValue, options: readonly ToolOption[]): Checked {
+function checkChoice(
+  parameter: LoadedParameter,
+  given: JsonValue,
+  options: readonly ToolOption[],
+): ParameterCheckResult {
   const values = new Set(options.map(({ value }) => value));
   // Older requests may send an option's label instead of its value.
   const resolveOption = (submitted: JsonValue) =>
     values.has(String(submitted)) ? String(submitted) : options.find(({ label }) => label === submitted)?.value;
   const wrong = (value: JsonValue) => {
-    const names = options.slice(0, CHOICES_SHOWN_MAX).map(({ label }) => shown(label));
+    const names = options.slice(0, CHOICES_SHOWN_MAX).map(({ label }) => quoteValueForMessage(label));
     const more = options.length > CHOICES_SHOWN_MAX ? ', …' : '';
     return {
-      wrong: `${shown(value)} is not a valid option.${names.length > 0 ? ` Choose from: ${names.join(', ')}${more}.` : ''}`,
+      wrong: `${quoteValueForMessage(value)} is not a valid option.${names.length > 0 ? ` Choose from: ${names.join(', ')}${more}.` : ''}`,
     };
   };
   const isEmpty = (submitted: JsonValue) =>
@@ -280,11 +289,11 @@ function checkChoice(parameter: LoadedParameter, given: JsonValue, options: read
   return { value: resolved };
 }
 
-function chooseSome(): Checked {
+function chooseSome(): ParameterCheckResult {
   return { wrong: 'Choose at least one of the options.' };
 }
 
-function checkColumn(parameter: LoadedParameter, given: JsonValue): Checked {
+function checkColumn(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
   const values = Array.isArray(given)
     ? given
     : given === null || given === ''
@@ -296,14 +305,15 @@ function checkColumn(parameter: LoadedParameter, given: JsonValue): Checked {
   for (const value of values) {
     // The form shows a column as `c1: name`, and workflows may store that label.
     const number = /^c?(\d+)(?::.*)?$/i.exec(String(value).trim())?.[1];
-    if (number === undefined || Number(number) < 1) return { wrong: `${shown(value)} is not a column number.` };
+    if (number === undefined || Number(number) < 1)
+      return { wrong: `${quoteValueForMessage(value)} is not a column number.` };
     columns.push(String(Number(number)));
   }
   return { value: parameter.multiple ? columns : (columns[0] ?? null) };
 }
 
 /** Quotes and truncates an untrusted value for use in an error message. */
-export function shown(value: JsonValue): string {
+export function quoteValueForMessage(value: JsonValue): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value);
   const clean = withoutControlCharacters(text);
   return `“${clean.length > 60 ? `${clean.slice(0, 60)}…` : clean}”`;

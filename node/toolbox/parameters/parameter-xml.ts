@@ -1,14 +1,21 @@
 /** Parses a wrapper's `<inputs>` into parameters and their constraints, which parameters.ts applies to requests. */
 
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { malformed, type Spot, unsupported } from '../errors.js';
+import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
 import type { ProfileRules } from '../wrapper/profile.js';
-import { element, elements, flag, isElement, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { asList } from './collection-type.js';
-import { type DynamicOptions, dynamicOptionsOf, optionsOf, optionTreeOf } from './options-xml.js';
-import { heldFloat, pythonFloat } from './python-number.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  isElement,
+  parseXmlBoolean,
+  type XmlElement,
+} from '../wrapper/wrapper-xml.js';
+import { sampleSheetToListType } from './collection-type.js';
+import { type DynamicOptions, parseDynamicOptions, parseOptionTree, parseStaticOptions } from './options-xml.js';
+import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
 import { defaultSanitize, noSanitize, parseSanitizer, type Sanitize } from './sanitizer.js';
 import { type ParsedValidator, parseValidator } from './validator.js';
 
@@ -45,7 +52,7 @@ const CONDITIONAL_TEST_TYPES: ReadonlySet<string> = new Set([
   'genomebuild',
 ]);
 
-export interface ParameterOptions {
+export interface ParameterParseOptions {
   /** Whether text values are sanitised. False for tools with `<options sanitize="false">`. */
   sanitize: boolean;
   /** Whether datasets in the error state are accepted as inputs. */
@@ -57,9 +64,13 @@ export interface ParameterOptions {
 
 const LENIENT = { strictDefaults: false, emptyTextIsNone: false, dataRefRequired: false };
 
-export function parseInputs(parent: XmlElement | undefined, options: ParameterOptions, depth = 0): LoadedParameter[] {
+export function parseInputs(
+  parent: XmlElement | undefined,
+  options: ParameterParseOptions,
+  depth = 0,
+): LoadedParameter[] {
   if (!parent) return [];
-  if (depth > DEPTH_MAX) throw malformed(`parameters are nested more than ${DEPTH_MAX} deep`, parent);
+  if (depth > DEPTH_MAX) throw invalidWrapperError(`parameters are nested more than ${DEPTH_MAX} deep`, parent);
   const parameters = withoutPages(parent).flatMap((child) => parseOne(child, options, depth) ?? []);
   // As in Galaxy, a parameter with a duplicate name replaces the earlier one in place. The linter warns about it.
   return [...new Map(parameters.map((parameter) => [parameter.name, parameter])).values()];
@@ -67,12 +78,14 @@ export function parseInputs(parent: XmlElement | undefined, options: ParameterOp
 
 /** Returns the child elements, with legacy `<page>` elements replaced by their contents and `<display>` removed. */
 function withoutPages(parent: XmlElement): XmlElement[] {
-  return elements(parent)
+  return childElements(parent)
     .filter(({ name }) => name !== 'display')
-    .flatMap((child) => (child.name === 'page' ? elements(child).filter(({ name }) => name !== 'display') : [child]));
+    .flatMap((child) =>
+      child.name === 'page' ? childElements(child).filter(({ name }) => name !== 'display') : [child],
+    );
 }
 
-function parseOne(child: XmlElement, options: ParameterOptions, depth: number): LoadedParameter | undefined {
+function parseOne(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedParameter | undefined {
   switch (child.name) {
     case 'param':
       return parseParam(child, options);
@@ -81,7 +94,7 @@ function parseOne(child: XmlElement, options: ParameterOptions, depth: number): 
     case 'repeat': {
       const [min, max] = [wholeAttribute(child, 'min'), wholeAttribute(child, 'max')];
       if (min !== undefined && max !== undefined && min > max) {
-        throw malformed(`a <repeat> has min="${min}" greater than max="${max}"`, child);
+        throw invalidWrapperError(`a <repeat> has min="${min}" greater than max="${max}"`, child);
       }
       return {
         ...group(child, 'repeat'),
@@ -93,7 +106,7 @@ function parseOne(child: XmlElement, options: ParameterOptions, depth: number): 
     case 'section':
       return { ...group(child, 'section'), inputs: parseInputs(withoutHelp(child), options, depth + 1) };
     case 'upload_dataset':
-      throw unsupported(`<${child.name}> among the inputs`, child);
+      throw unsupportedFeatureError(`<${child.name}> among the inputs`, child);
     default:
       // Like Galaxy, ignore stray elements, such as a <sanitizer> or <validator> outside its <param>.
       return undefined;
@@ -109,7 +122,7 @@ function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): L
     name: nameOf(child),
     type,
     label: child.attributes.title ?? child.attributes.label ?? '',
-    help: child.attributes.help ?? textOf(element(child, 'help')).trim(),
+    help: child.attributes.help ?? elementText(childElement(child, 'help')).trim(),
     optional: false,
     attributes: child.attributes,
     spot: getLocation(child),
@@ -118,40 +131,41 @@ function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): L
   };
 }
 
-function parseConditional(child: XmlElement, options: ParameterOptions, depth: number): LoadedParameter {
+function parseConditional(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedParameter {
   for (const attribute of ['value_from', 'value_ref', 'value_ref_in_group']) {
-    if (child.attributes[attribute] !== undefined) throw unsupported(`a conditional with ${attribute}`, child);
+    if (child.attributes[attribute] !== undefined)
+      throw unsupportedFeatureError(`a conditional with ${attribute}`, child);
   }
-  const first = element(child, 'param');
-  if (!first) throw malformed('a <conditional> has no test <param>', child);
+  const first = childElement(child, 'param');
+  if (!first) throw invalidWrapperError('a <conditional> has no test <param>', child);
   const test = parseParam(first, options);
   if (!CONDITIONAL_TEST_TYPES.has(test.type)) {
-    throw unsupported(`a conditional on a parameter of type ${test.type}`, first);
+    throw unsupportedFeatureError(`a conditional on a parameter of type ${test.type}`, first);
   }
-  if (test.multiple) throw unsupported('a conditional on a parameter with multiple="true"', first);
-  const cases = elements(child, 'when').map((when) => {
+  if (test.multiple) throw unsupportedFeatureError('a conditional on a parameter with multiple="true"', first);
+  const cases = childElements(child, 'when').map((when) => {
     const { value } = when.attributes;
-    if (value === undefined) throw malformed('a <when> has no value', when);
+    if (value === undefined) throw invalidWrapperError('a <when> has no value', when);
     return { value, inputs: parseInputs(when, options, depth + 1) };
   });
   return { ...group(child, 'conditional'), test, cases };
 }
 
-function parseParam(child: XmlElement, options: ParameterOptions): LoadedParameter {
+function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedParameter {
   const type = typeOf(child);
-  const multiple = flag(child.attributes.multiple, false);
+  const multiple = parseXmlBoolean(child.attributes.multiple, false);
   // As in Galaxy, multi-selects are optional by default.
   const several = multiple && (type === 'select' || type === 'data_column');
-  const optionsElement = element(child, 'options');
-  const parsed = [...elements(child, 'validator'), ...elements(optionsElement, 'validator')].map((one) =>
+  const optionsElement = childElement(child, 'options');
+  const parsed = [...childElements(child, 'validator'), ...childElements(optionsElement, 'validator')].map((one) =>
     parseValidator(one, options.check ?? true, type === 'float'),
   );
   const base: LoadedParameter = {
     name: nameOf(child),
     type,
-    label: child.attributes.label ?? textOf(element(child, 'label')).trim(),
-    help: child.attributes.help ?? textOf(element(child, 'help')).trim(),
-    optional: flag(child.attributes.optional, several),
+    label: child.attributes.label ?? elementText(childElement(child, 'label')).trim(),
+    help: child.attributes.help ?? elementText(childElement(child, 'help')).trim(),
+    optional: parseXmlBoolean(child.attributes.optional, several),
     attributes: child.attributes,
     spot: getLocation(child),
     ...validatorsOf(parsed),
@@ -180,7 +194,7 @@ function validatorsOf(
 /**
  * Makes a text parameter optional if no validator rejects the empty string. In newer profiles it then defaults to None.
  */
-function inferOptional(parameter: LoadedParameter, options: ParameterOptions): LoadedParameter {
+function inferOptional(parameter: LoadedParameter, options: ParameterParseOptions): LoadedParameter {
   const isExplicit = parameter.attributes.optional !== undefined;
   const optional = isExplicit
     ? parameter.optional
@@ -194,7 +208,7 @@ function extras(
   child: XmlElement,
   type: SimpleType,
   known: Set<string>,
-  rules: NonNullable<ParameterOptions['rules']>,
+  rules: NonNullable<ParameterParseOptions['rules']>,
 ): Partial<LoadedParameter> {
   const { value } = child.attributes;
   switch (type) {
@@ -203,7 +217,7 @@ function extras(
       known.add('options');
       return {
         formats: formatsOf(child),
-        multiple: type === 'data' && flag(child.attributes.multiple, false),
+        multiple: type === 'data' && parseXmlBoolean(child.attributes.multiple, false),
         ...conversionsOf(child),
         ...dynamicOf(child),
         ...numberAttributes(child),
@@ -213,39 +227,41 @@ function extras(
       return {
         ...dynamicOf(child),
         formats: formatsOf(child),
-        collectionTypes: splitList(child.attributes.collection_type).map(asList),
+        collectionTypes: splitList(child.attributes.collection_type).map(sampleSheetToListType),
       };
     case 'select':
       return selectExtras(child, known, rules);
     case 'group_tag':
     case 'genomebuild':
-      if (type === 'group_tag' && !child.attributes.data_ref) throw malformed('a group_tag needs a data_ref', child);
-      return { multiple: flag(child.attributes.multiple, false), ...(value === undefined ? {} : { value }) };
+      if (type === 'group_tag' && !child.attributes.data_ref)
+        throw invalidWrapperError('a group_tag needs a data_ref', child);
+      return { multiple: parseXmlBoolean(child.attributes.multiple, false), ...(value === undefined ? {} : { value }) };
     case 'drill_down':
       known.add('options');
       if (!['exact', 'recurse', undefined].includes(child.attributes.hierarchy)) {
-        throw malformed(`hierarchy="${child.attributes.hierarchy}" is neither exact nor recurse`, child);
+        throw invalidWrapperError(`hierarchy="${child.attributes.hierarchy}" is neither exact nor recurse`, child);
       }
-      return { tree: optionTreeOf(child), multiple: flag(child.attributes.multiple, false) };
+      return { tree: parseOptionTree(child), multiple: parseXmlBoolean(child.attributes.multiple, false) };
     case 'data_column': {
-      if (!child.attributes.data_ref && rules.dataRefRequired) throw malformed('a data_column needs a data_ref', child);
+      if (!child.attributes.data_ref && rules.dataRefRequired)
+        throw invalidWrapperError('a data_column needs a data_ref', child);
       const initial = child.attributes.default_value ?? value;
       return {
-        multiple: flag(child.attributes.multiple, false),
+        multiple: parseXmlBoolean(child.attributes.multiple, false),
         ...(initial === undefined || initial === '' ? {} : { value: initial }),
       };
     }
     case 'boolean': {
       const checked = child.attributes.checked ?? child.attributes.value;
-      const isUnset = /^(?:none|null)$/i.test(checked ?? 'none') && flag(child.attributes.optional, false);
-      return isUnset ? {} : { value: flag(checked, false) };
+      const isUnset = /^(?:none|null)$/i.test(checked ?? 'none') && parseXmlBoolean(child.attributes.optional, false);
+      return isUnset ? {} : { value: parseXmlBoolean(checked, false) };
     }
     case 'integer':
     case 'float':
       return numberExtras(child, type, rules);
     case 'text':
       known.add('option');
-      return { ...(value === undefined ? {} : { value }), options: optionsOf(child) };
+      return { ...(value === undefined ? {} : { value }), options: parseStaticOptions(child) };
     case 'color':
       return { value: value ?? '#000000' };
     case 'rules':
@@ -259,7 +275,7 @@ function extras(
  * Parses elements such as `<conversion name="index" type="bai"/>`, which expose a converted dataset under another name.
  */
 function conversionsOf(child: XmlElement): Pick<LoadedParameter, 'conversions'> {
-  const conversions = elements(child, 'conversion').flatMap(({ attributes: { name, type } }) =>
+  const conversions = childElements(child, 'conversion').flatMap(({ attributes: { name, type } }) =>
     name && type ? [{ name, formats: splitList(type.toLowerCase()) }] : [],
   );
   return conversions.length > 0 ? { conversions } : {};
@@ -268,53 +284,54 @@ function conversionsOf(child: XmlElement): Pick<LoadedParameter, 'conversions'> 
 function selectExtras(
   child: XmlElement,
   known: Set<string>,
-  rules: NonNullable<ParameterOptions['rules']>,
+  rules: NonNullable<ParameterParseOptions['rules']>,
 ): Partial<LoadedParameter> {
   known.add('option');
   known.add('options');
-  const inner = element(child, 'options');
-  const options = [...optionsOf(child), ...(inner ? optionsOf(inner) : [])];
+  const inner = childElement(child, 'options');
+  const options = [...parseStaticOptions(child), ...(inner ? parseStaticOptions(inner) : [])];
   const { value } = child.attributes;
   const { dynamic } = dynamicOf(child);
   // Some old wrappers use a default that matches no option to mean "nothing selected", so only strict profiles reject
   // it.
   if (rules.strictDefaults && !dynamic && value && !options.some((option) => option.value === value)) {
-    throw malformed(`value="${value}" does not match any option`, child);
+    throw invalidWrapperError(`value="${value}" does not match any option`, child);
   }
-  const chosen = value === undefined ? [] : flag(child.attributes.multiple, false) ? value.split(',') : [value];
+  const chosen =
+    value === undefined ? [] : parseXmlBoolean(child.attributes.multiple, false) ? value.split(',') : [value];
   const preset = !options.some(({ selected }) => selected);
   return {
     options: options.map((option) =>
       preset && chosen.includes(option.value) ? { ...option, selected: true } : option,
     ),
-    multiple: flag(child.attributes.multiple, false),
+    multiple: parseXmlBoolean(child.attributes.multiple, false),
     ...(dynamic ? { dynamic } : {}),
   };
 }
 
 function dynamicOf(child: XmlElement): { dynamic?: DynamicOptions } {
-  const given = element(child, 'options');
-  const dynamic = given && dynamicOptionsOf(given);
+  const given = childElement(child, 'options');
+  const dynamic = given && parseDynamicOptions(given);
   return dynamic ? { dynamic } : {};
 }
 
 function numberExtras(
   child: XmlElement,
   type: 'integer' | 'float',
-  rules: NonNullable<ParameterOptions['rules']>,
+  rules: NonNullable<ParameterParseOptions['rules']>,
 ): Partial<LoadedParameter> {
   const { value } = child.attributes;
   const numbers = numberAttributes(child);
   if (value === undefined || value.trim() === '') return numbers;
-  const number = pythonFloat(value);
+  const number = parsePythonFloat(value);
   if (Number.isNaN(number) || (type === 'integer' && !Number.isInteger(number))) {
-    throw malformed(`value="${value}" is not ${type === 'integer' ? 'a whole' : 'a'} number`, child);
+    throw invalidWrapperError(`value="${value}" is not ${type === 'integer' ? 'a whole' : 'a'} number`, child);
   }
   const { min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY } = numbers;
   if (rules.strictDefaults && (number < min || number > max)) {
-    throw malformed(`value="${value}" is not between min and max`, child);
+    throw invalidWrapperError(`value="${value}" is not between min and max`, child);
   }
-  return { ...numbers, value: heldFloat(number) };
+  return { ...numbers, value: encodeFloatForJson(number) };
 }
 
 function formatsOf(child: XmlElement): string[] {
@@ -333,40 +350,44 @@ function splitList(written: string | undefined): string[] {
  * Rejects dynamic `<options>` on parameter types that do not support them. Galaxy ignores other unknown children too.
  */
 function rejectUnsupportedOptions(child: XmlElement, type: string, known: ReadonlySet<string>): void {
-  const options = known.has('options') ? undefined : element(child, 'options');
+  const options = known.has('options') ? undefined : childElement(child, 'options');
   const source = options && Object.keys(options.attributes).find((name) => name.startsWith('from_'));
-  if (source) throw unsupported(`<options ${source}="${options.attributes[source]}"> in a ${type} parameter`, options);
+  if (source)
+    throw unsupportedFeatureError(
+      `<options ${source}="${options.attributes[source]}"> in a ${type} parameter`,
+      options,
+    );
 }
 
 function typeOf(child: XmlElement): SimpleType {
   const { type } = child.attributes;
-  if (type === undefined) throw malformed('a <param> has no type', child);
+  if (type === undefined) throw invalidWrapperError('a <param> has no type', child);
   // `dynamic_options` would need the wrapper's Python code, so the user enters the value as text instead.
   if (type === 'select' && child.attributes.dynamic_options !== undefined) return 'text';
   const found = SIMPLE_TYPES.find((known) => known === type);
-  if (!found) throw unsupported(`the parameter type "${type}"`, child);
+  if (!found) throw unsupportedFeatureError(`the parameter type "${type}"`, child);
   return found;
 }
 
 /** Returns a parameter's `name`, or derives it from `argument` as Galaxy does. Templates cannot refer to `name=""`. */
-export function writtenName({ attributes }: XmlElement): string | undefined {
+export function getParameterName({ attributes }: XmlElement): string | undefined {
   return attributes.name || attributes.argument?.replace(/^-+/, '').replace(/-/g, '_') || attributes.name;
 }
 
 function nameOf(child: XmlElement): string {
-  const name = writtenName(child);
-  if (name === undefined) throw malformed(`a <${child.name}> has no name`, child);
+  const name = getParameterName(child);
+  if (name === undefined) throw invalidWrapperError(`a <${child.name}> has no name`, child);
   const impossible = name.length > NAME_CHARS_MAX || name.includes('|') || hasControlCharacters(name);
-  if (impossible || name === '__proto__') throw malformed(`"${name}" is not a valid parameter name`, child);
+  if (impossible || name === '__proto__') throw invalidWrapperError(`"${name}" is not a valid parameter name`, child);
   return name;
 }
 
-function getLocation({ file, line }: XmlElement): Spot {
+function getLocation({ file, line }: XmlElement): WrapperLocation {
   return { file, line };
 }
 
-function sanitizerOf(child: XmlElement, options: ParameterOptions): Sanitize {
-  const given = element(child, 'sanitizer');
+function sanitizerOf(child: XmlElement, options: ParameterParseOptions): Sanitize {
+  const given = childElement(child, 'sanitizer');
   if (given) return parseSanitizer(given);
   return options.sanitize ? defaultSanitize : noSanitize;
 }
@@ -376,8 +397,8 @@ function numberAttributes(child: XmlElement): { min?: number; max?: number } {
   for (const name of ['min', 'max'] as const) {
     const text = child.attributes[name];
     if (text === undefined || text === '') continue;
-    const number = pythonFloat(text);
-    if (Number.isNaN(number)) throw malformed(`${name}="${text}" is not a number`, child);
+    const number = parsePythonFloat(text);
+    if (Number.isNaN(number)) throw invalidWrapperError(`${name}="${text}" is not a number`, child);
     // `max="inf"` means no limit.
     if (Number.isFinite(number)) result[name] = number;
   }
@@ -388,6 +409,7 @@ function wholeAttribute(child: XmlElement, name: 'min' | 'max'): number | undefi
   const text = child.attributes[name];
   if (text === undefined || text === '') return undefined;
   const number = Number(text);
-  if (!Number.isInteger(number) || number < 0) throw malformed(`${name}="${text}" is not a whole number`, child);
+  if (!Number.isInteger(number) || number < 0)
+    throw invalidWrapperError(`${name}="${text}" is not a whole number`, child);
   return number;
 }

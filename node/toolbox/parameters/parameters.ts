@@ -5,17 +5,28 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { Effort } from '../cheetah/pattern.js';
+import type { StepBudget } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedParameter } from '../loaded.js';
-import type { ExpandedJob, ExpandOptions, Expansion, ToolContext } from '../tool.js';
-import { fittingTypes } from './collection-type.js';
-import { isObject, parseJson, type Reference, readReferences, referenceState } from './data-reference.js';
-import { type FoundDataset, wrongWith } from './dataset-check.js';
-import { optionSource } from './dynamic-options.js';
-import { type Axis, axisOf, combine } from './map-over.js';
-import { checkValue, shown } from './parameter-value.js';
-import { collectionOf, datasetsIn, requestEffort, Scope } from './scope.js';
+import type { ExpandedJob, JobExpansionOptions, ToolContext, ToolRequestExpansion } from '../tool.js';
+import { getAcceptedCollectionTypes } from './collection-type.js';
+import {
+  type DataInputReference,
+  isObject,
+  parseDataReferences,
+  parseJson,
+  serializeDataReference,
+} from './data-reference.js';
+import { type DatasetLookupResult, validateInputDataset } from './dataset-check.js';
+import { createOptionSource } from './dynamic-options.js';
+import { type BatchAxis, combineBatchAxes, getBatchAxis } from './map-over.js';
+import { checkParameterValue, quoteValueForMessage } from './parameter-value.js';
+import {
+  createRequestStepBudget,
+  ParameterScope,
+  resolveCollectionReference,
+  resolveParameterDatasets,
+} from './scope.js';
 
 const REPEATS_MAX = 1000;
 /**
@@ -25,7 +36,7 @@ const REPEATS_MAX = 1000;
 const VALUES_MAX = 250_000;
 
 /** The submitted values of one parameter group, either nested in an object or flat under a key prefix. */
-export interface Given {
+export interface SubmittedInputs {
   nested: JsonObject | undefined;
   flat: JsonObject;
   /** All group prefixes that occur in the flat keys, such as `queries_0|`. */
@@ -36,7 +47,7 @@ export interface Given {
 const DEPTH_MAX = 100;
 
 /** Wraps a request's inputs for lookup, indexing the group prefixes of its flat keys. */
-export function givenOf(inputs: JsonObject): Given {
+export function indexSubmittedInputs(inputs: JsonObject): SubmittedInputs {
   const groups = new Set<string>();
   for (const key of Object.keys(inputs)) {
     let depth = 0;
@@ -49,14 +60,14 @@ export function givenOf(inputs: JsonObject): Given {
 }
 
 /** Returns the submitted value of a parameter, nested or flat, or undefined if there is none. */
-export function lookUp(given: Given, name: string): JsonValue | undefined {
+export function getSubmittedValue(given: SubmittedInputs, name: string): JsonValue | undefined {
   if (given.nested && Object.hasOwn(given.nested, name)) return given.nested[name];
   const key = given.prefix + name;
   return Object.hasOwn(given.flat, key) ? given.flat[key] : undefined;
 }
 
 /** Returns the submitted values of a conditional, a section or one repeat instance. */
-export function inside(given: Given, name: string, raw: JsonValue | undefined): Given {
+export function getSubmittedGroup(given: SubmittedInputs, name: string, raw: JsonValue | undefined): SubmittedInputs {
   const nested = typeof raw === 'string' ? parseJson(raw) : raw;
   return {
     nested: isObject(nested) ? nested : undefined,
@@ -67,35 +78,35 @@ export function inside(given: Given, name: string, raw: JsonValue | undefined): 
 }
 
 /** Returns the submitted instances of a repeat, nested or flat, or undefined if there are none. */
-export function repeatsIn(given: Given, name: string): Given[] | undefined {
-  const found = lookUp(given, name);
+export function getSubmittedRepeats(given: SubmittedInputs, name: string): SubmittedInputs[] | undefined {
+  const found = getSubmittedValue(given, name);
   const raw = typeof found === 'string' ? parseJson(found) : found;
   if (Array.isArray(raw)) {
-    return raw.slice(0, REPEATS_MAX + 1).map((item, index) => inside(given, `${name}_${index}`, item));
+    return raw.slice(0, REPEATS_MAX + 1).map((item, index) => getSubmittedGroup(given, `${name}_${index}`, item));
   }
-  const instances: Given[] = [];
+  const instances: SubmittedInputs[] = [];
   while (instances.length <= REPEATS_MAX) {
     const instance = `${name}_${instances.length}`;
     if (!given.groups.has(`${given.prefix}${instance}|`)) break;
-    instances.push(inside(given, instance, undefined));
+    instances.push(getSubmittedGroup(given, instance, undefined));
   }
   return instances.length > 0 ? instances : undefined;
 }
 
 /** Returns the default number of instances of a repeat. */
-export function repeatDefault({ min = 0, attributes }: LoadedParameter): number {
+export function getDefaultRepeatCount({ min = 0, attributes }: LoadedParameter): number {
   return Math.max(min, Number(attributes.default ?? 0) || 0);
 }
 
 /** Returns the submitted instances of a repeat, or else the default number of empty ones. */
-export function instancesIn(given: Given, parameter: LoadedParameter): Given[] {
-  const count = Math.min(repeatDefault(parameter), REPEATS_MAX + 1);
-  const blank = (index: number) => inside(given, `${parameter.name}_${index}`, undefined);
-  return repeatsIn(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
+export function getRepeatInstances(given: SubmittedInputs, parameter: LoadedParameter): SubmittedInputs[] {
+  const count = Math.min(getDefaultRepeatCount(parameter), REPEATS_MAX + 1);
+  const blank = (index: number) => getSubmittedGroup(given, `${parameter.name}_${index}`, undefined);
+  return getSubmittedRepeats(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
 }
 
 /** Returns the index of the `<when>` that matches the conditional's test value, or undefined. */
-export function chosenCase(conditional: LoadedParameter, value: JsonValue): number | undefined {
+export function findActiveCaseIndex(conditional: LoadedParameter, value: JsonValue): number | undefined {
   const test = conditional.test;
   const texts = [String(value ?? (test?.type === 'boolean' ? false : ''))];
   if (test?.type === 'boolean')
@@ -104,18 +115,18 @@ export function chosenCase(conditional: LoadedParameter, value: JsonValue): numb
   return index < 0 ? undefined : index;
 }
 
-export function expand(
+export function expandToolRequest(
   parameters: readonly LoadedParameter[],
   inputs: JsonObject,
   context: ToolContext,
   converterFor: FindConverter = NO_CONVERTERS,
-  { effort = requestEffort(), keepsInvalid = false }: ExpandOptions = {},
-): Expansion {
-  const given = givenOf(inputs);
+  { effort = createRequestStepBudget(), keepsInvalid = false }: JobExpansionOptions = {},
+): ToolRequestExpansion {
+  const given = indexSubmittedInputs(inputs);
   const request: RequestContext = { context, effort, converterFor };
-  const axes: Axis[] = [];
+  const axes: BatchAxis[] = [];
   const first = new Resolver(request, (path, parameter, raw) => {
-    const axis = axisOf(path, parameter, raw, context);
+    const axis = getBatchAxis(path, parameter, raw, context);
     if (!axis) return raw;
     axes.push(axis);
     return axis.values[0];
@@ -131,7 +142,7 @@ export function expand(
     return { jobs: keepsInvalid ? [{ state, inputs: first.inputs }] : [], errors: first.errors };
   }
   if (axes.length === 0) return { jobs: [{ state, inputs: first.inputs }], errors: {} };
-  const combined = combine(axes);
+  const combined = combineBatchAxes(axes);
   if ('wrong' in combined) return { jobs: [], errors: { [combined.path]: combined.wrong } };
   const { mapOver, chosen } = combined;
   if (mapOver && chosen.length === 0)
@@ -144,7 +155,7 @@ export function expand(
   return mapOver && expansion.jobs.length > 0 ? { ...expansion, mapOver } : expansion;
 }
 
-function tooMany(path: string, jobs: number, values: number): Expansion {
+function tooMany(path: string, jobs: number, values: number): ToolRequestExpansion {
   const requested = jobs === 1 ? `more than ${VALUES_MAX} values` : `${jobs} jobs of ${values} values each`;
   return {
     jobs: [],
@@ -156,10 +167,10 @@ function tooMany(path: string, jobs: number, values: number): Expansion {
 
 function resolveAll(
   parameters: readonly LoadedParameter[],
-  given: Given,
+  given: SubmittedInputs,
   request: RequestContext,
   combinations: readonly ReadonlyMap<string, JsonValue>[],
-): Expansion {
+): ToolRequestExpansion {
   const jobs: ExpandedJob[] = [];
   const errors: Record<string, string> = {};
   let values = 0;
@@ -176,7 +187,7 @@ function resolveAll(
 /** The context shared by all jobs of a request. */
 interface RequestContext {
   context: ToolContext;
-  effort: Effort;
+  effort: StepBudget;
   converterFor: FindConverter;
 }
 
@@ -189,7 +200,7 @@ class Resolver {
   /** Number of values resolved so far, counting each dataset separately. `last` is the path of the latest one. */
   values = 0;
   last = '';
-  private readonly scope: Scope;
+  private readonly scope: ParameterScope;
   private readonly context: ToolContext;
 
   constructor(
@@ -197,18 +208,18 @@ class Resolver {
     private readonly pick: ValuePicker,
   ) {
     this.context = request.context;
-    this.scope = new Scope(request.effort);
+    this.scope = new ParameterScope(request.effort);
   }
 
-  group(parameters: readonly LoadedParameter[], given: Given, prefix: string): JsonObject {
+  group(parameters: readonly LoadedParameter[], given: SubmittedInputs, prefix: string): JsonObject {
     const state: JsonObject = {};
-    this.scope.enter(state, (name) => lookUp(given, name));
+    this.scope.enter(state, (name) => getSubmittedValue(given, name));
     for (const parameter of parameters) this.one(parameter, given, prefix, state);
     this.scope.leave();
     return state;
   }
 
-  private one(parameter: LoadedParameter, given: Given, prefix: string, state: JsonObject): void {
+  private one(parameter: LoadedParameter, given: SubmittedInputs, prefix: string, state: JsonObject): void {
     const { name } = parameter;
     const path = prefix + name;
     // Stop once the value limit is exceeded; the request will be rejected.
@@ -217,10 +228,14 @@ class Resolver {
     this.last = path;
     switch (parameter.type) {
       case 'conditional':
-        state[name] = this.conditional(parameter, inside(given, name, lookUp(given, name)), path);
+        state[name] = this.conditional(parameter, getSubmittedGroup(given, name, getSubmittedValue(given, name)), path);
         return;
       case 'section':
-        state[name] = this.group(parameter.inputs ?? [], inside(given, name, lookUp(given, name)), `${path}|`);
+        state[name] = this.group(
+          parameter.inputs ?? [],
+          getSubmittedGroup(given, name, getSubmittedValue(given, name)),
+          `${path}|`,
+        );
         return;
       case 'repeat':
         state[name] = this.repeat(parameter, given, path);
@@ -228,15 +243,15 @@ class Resolver {
       case 'data':
       case 'hidden_data':
       case 'data_collection':
-        state[name] = this.data(parameter, this.pick(path, parameter, lookUp(given, name)), path);
+        state[name] = this.data(parameter, this.pick(path, parameter, getSubmittedValue(given, name)), path);
         return;
       default:
-        state[name] = this.plain(parameter, this.pick(path, parameter, lookUp(given, name)), path);
+        state[name] = this.plain(parameter, this.pick(path, parameter, getSubmittedValue(given, name)), path);
     }
   }
 
   private plain(parameter: LoadedParameter, raw: JsonValue | undefined, path: string): JsonValue {
-    const checked = checkValue(parameter, raw, optionSource(this.context, this.scope));
+    const checked = checkParameterValue(parameter, raw, createOptionSource(this.context, this.scope));
     if ('wrong' in checked) {
       this.errors[path] = checked.wrong;
       return null;
@@ -245,12 +260,12 @@ class Resolver {
     return checked.value;
   }
 
-  private conditional(parameter: LoadedParameter, given: Given, path: string): JsonObject {
+  private conditional(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonObject {
     const { test } = parameter;
     if (!test) return {};
     const state: JsonObject = {};
     this.one(test, given, `${path}|`, state);
-    const index = chosenCase(parameter, state[test.name] ?? null);
+    const index = findActiveCaseIndex(parameter, state[test.name] ?? null);
     const chosen = index === undefined ? undefined : parameter.cases?.[index];
     this.scope.enter(state);
     Object.assign(state, this.group(chosen?.inputs ?? [], given, `${path}|`));
@@ -259,9 +274,9 @@ class Resolver {
     return state;
   }
 
-  private repeat(parameter: LoadedParameter, given: Given, path: string): JsonValue[] {
+  private repeat(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonValue[] {
     const { min = 0, max = REPEATS_MAX } = parameter;
-    const instances = instancesIn(given, parameter);
+    const instances = getRepeatInstances(given, parameter);
     if (instances.length < min)
       this.errors[path] = `Too few entries: the minimum is ${min}, and this has ${instances.length}.`;
     else if (instances.length > Math.min(max, REPEATS_MAX)) {
@@ -275,7 +290,7 @@ class Resolver {
   }
 
   private data(parameter: LoadedParameter, raw: JsonValue | undefined, path: string): JsonValue {
-    const read = readReferences(raw);
+    const read = parseDataReferences(raw);
     if ('wrong' in read) return this.fail(path, read.wrong);
     if (read.references.length === 0) {
       if (parameter.optional) return null;
@@ -295,16 +310,16 @@ class Resolver {
     for (const reference of references) {
       const dataset = this.dataset(parameter, reference);
       if ('wrong' in dataset) return this.fail(path, dataset.wrong);
-      states.push(referenceState(dataset.reference));
+      states.push(serializeDataReference(dataset.reference));
     }
     this.inputs[path] = states.map(({ id }) => ({ kind: 'dataset', id: String(id) }));
     return parameter.multiple ? states : (states[0] ?? null);
   }
 
-  private dataset(parameter: LoadedParameter, given: Reference): FoundDataset {
+  private dataset(parameter: LoadedParameter, given: DataInputReference): DatasetLookupResult {
     const element = given.src === 'dce' ? this.context.element?.(given.id) : undefined;
     // Resolve a collection element to the dataset that it contains.
-    const reference: Reference =
+    const reference: DataInputReference =
       element && 'dataset' in element
         ? {
             src: 'hda',
@@ -312,10 +327,11 @@ class Resolver {
             elementIdentifier: given.elementIdentifier ?? element.identifier,
           }
         : given;
-    if (reference.src !== 'hda') return { wrong: `The dataset collection ${shown(reference.id)} was not found.` };
+    if (reference.src !== 'hda')
+      return { wrong: `The dataset collection ${quoteValueForMessage(reference.id)} was not found.` };
     const dataset = this.context.dataset(reference.id);
-    if (!dataset) return { wrong: `The dataset ${shown(reference.id)} was not found.` };
-    const wrong = wrongWith(dataset, parameter, this.context, this.request.converterFor);
+    if (!dataset) return { wrong: `The dataset ${quoteValueForMessage(reference.id)} was not found.` };
+    const wrong = validateInputDataset(dataset, parameter, this.context, this.request.converterFor);
     return wrong === undefined ? { reference } : { wrong };
   }
 
@@ -325,8 +341,8 @@ class Resolver {
   }
 
   /** Expands a collection passed to a multiple-dataset parameter into its datasets. */
-  private reduced(reference: Reference): Reference[] {
-    const collection = collectionOf(reference, this.context);
+  private reduced(reference: DataInputReference): DataInputReference[] {
+    const collection = resolveCollectionReference(reference, this.context);
     if (!collection) return [reference];
     return collection.elements.map(({ identifier, dataset }) => ({
       src: 'hda',
@@ -335,30 +351,30 @@ class Resolver {
     }));
   }
 
-  private collection(parameter: LoadedParameter, references: readonly Reference[], path: string): JsonValue {
+  private collection(parameter: LoadedParameter, references: readonly DataInputReference[], path: string): JsonValue {
     const [only] = references;
     if (!only || references.length > 1) return this.fail(path, 'Select exactly one dataset collection.');
-    const collection = collectionOf(only, this.context);
-    if (!collection) return this.fail(path, `The dataset collection ${shown(only.id)} was not found.`);
-    const accepted = fittingTypes(parameter.collectionTypes);
+    const collection = resolveCollectionReference(only, this.context);
+    if (!collection) return this.fail(path, `The dataset collection ${quoteValueForMessage(only.id)} was not found.`);
+    const accepted = getAcceptedCollectionTypes(parameter.collectionTypes);
     const type = collection.collectionType;
     if (accepted.length > 0 && !accepted.includes(type)) {
       return this.fail(
         path,
-        `Select a collection of type ${accepted.join(' or ')}; ${shown(collection.name)} has the type ${type}.`,
+        `Select a collection of type ${accepted.join(' or ')}; ${quoteValueForMessage(collection.name)} has the type ${type}.`,
       );
     }
     for (const { dataset } of collection.elements) {
-      const wrong = wrongWith(dataset, parameter, this.context, this.request.converterFor);
+      const wrong = validateInputDataset(dataset, parameter, this.context, this.request.converterFor);
       if (wrong !== undefined) return this.fail(path, wrong);
     }
     this.inputs[path] = [{ kind: 'collection', id: collection.id }];
-    return referenceState({ ...only, id: collection.id });
+    return serializeDataReference({ ...only, id: collection.id });
   }
 
   private checkColumns(parameter: LoadedParameter, value: JsonValue, path: string): void {
     const reference = parameter.attributes.data_ref ?? '';
-    for (const dataset of datasetsIn(this.scope.find(reference), this.context)) {
+    for (const dataset of resolveParameterDatasets(this.scope.find(reference), this.context)) {
       const columns = dataset.content?.metadata.columns;
       if (typeof columns !== 'number' || columns === 0) continue;
       const missing = (Array.isArray(value) ? value : [value]).find((column) => Number(column) > columns);

@@ -1,6 +1,6 @@
-import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { Fault } from '../cheetah/errors.js';
-import { programOf } from '../cheetah/regex-program.js';
+import { InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { InterpreterError } from '../cheetah/errors.js';
+import { compileRegexCached } from '../cheetah/regex-program.js';
 
 /** Budget charged for an invalid pattern. It is high, because compilation may do a lot of work before it fails. */
 const INVALID_PATTERN_WEIGHT = 1000;
@@ -10,8 +10,8 @@ const INVALID_PATTERN_WEIGHT = 1000;
  * because twelve characters can compile to 20,000 instructions.
  * @throws `input/over-limit`
  */
-export function checkPatterns(document: unknown, what: string): void {
-  const budget = new Budget('patterns', what);
+export function enforceRegexBudget(document: unknown, what: string): void {
+  const budget = new InputBudget('patterns', what);
   const visit = (value: unknown, key: string) => {
     if (typeof value === 'object' && value !== null) {
       for (const [name, inner] of Object.entries(value)) visit(inner, name);
@@ -24,10 +24,10 @@ export function checkPatterns(document: unknown, what: string): void {
 
 function weightOf(source: string): number {
   try {
-    return programOf(source, 0).weight;
+    return compileRegexCached(source, 0).weight;
   } catch (error) {
     // The document's parser reports the invalid pattern later, with its location.
-    if (error instanceof Fault) return INVALID_PATTERN_WEIGHT;
+    if (error instanceof InterpreterError) return INVALID_PATTERN_WEIGHT;
     throw error;
   }
 }

@@ -5,7 +5,7 @@ const NUMBER = /^[+-]?(?:\d+(?:_\d+)*(?:\.(?:\d+(?:_\d+)*)?)?|\.\d+(?:_\d+)*)(?:
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
 /** Parses a number in Python's syntax. Returns NaN if the text is invalid. */
-export function pythonFloat(written: string): number {
+export function parsePythonFloat(written: string): number {
   const text = written.trim();
   if (NUMBER.test(text)) return Number(text.replaceAll('_', ''));
   const infinite = INFINITE.exec(text);
@@ -14,11 +14,11 @@ export function pythonFloat(written: string): number {
 }
 
 /** Encodes a number for a job's JSON state, where infinities are stored as the strings `inf` and `-inf`. */
-export function heldFloat(number: number): number | string {
+export function encodeFloatForJson(number: number): number | string {
   if (Number.isFinite(number)) return number;
   return number > 0 ? 'inf' : '-inf';
 }
 
-export function floatOf(value: JsonValue): number {
-  return typeof value === 'string' ? pythonFloat(value) : Number(value);
+export function decodeFloatFromJson(value: JsonValue): number {
+  return typeof value === 'string' ? parsePythonFloat(value) : Number(value);
 }

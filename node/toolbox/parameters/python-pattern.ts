@@ -1,12 +1,12 @@
 /** Compiles a wrapper's Python regular expression. Throws with the location if it is invalid or unsupported. */
-import { BoundedPattern, PatternRefused } from '../cheetah/pattern.js';
-import { type Spot, unsupported } from '../errors.js';
+import { InvalidPatternError, StepLimitedRegex } from '../cheetah/pattern.js';
+import { unsupportedFeatureError, type WrapperLocation } from '../errors.js';
 
-export function pythonPattern(source: string, at: Spot): BoundedPattern {
+export function compilePythonPattern(source: string, at: WrapperLocation): StepLimitedRegex {
   try {
-    return new BoundedPattern(source);
+    return new StepLimitedRegex(source);
   } catch (error) {
-    if (!(error instanceof PatternRefused)) throw error;
-    throw unsupported(`the regular expression "${source}" (${error.message})`, at);
+    if (!(error instanceof InvalidPatternError)) throw error;
+    throw unsupportedFeatureError(`the regular expression "${source}" (${error.message})`, at);
   }
 }

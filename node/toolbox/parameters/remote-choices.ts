@@ -3,18 +3,18 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { fetchText } from '../../remote/text.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolContext } from '../tool.js';
-import { type Isolate, LIMITS } from '../user-tool/evaluation.js';
+import { ISOLATE_LIMITS, type Isolate } from '../user-tool/evaluation.js';
 import { parseJson } from './data-reference.js';
-import type { UrlSource } from './options-xml.js';
-import { expand } from './parameters.js';
-import { mapState } from './state-map.js';
+import type { UrlOptionSource } from './options-xml.js';
+import { expandToolRequest } from './parameters.js';
+import { mapToolState } from './state-map.js';
 
-type Loaded = NonNullable<UrlSource['loaded']>;
+type Loaded = NonNullable<UrlOptionSource['loaded']>;
 
 const DEADLINE_MS = 10_000;
 const FRESH_MS = 10 * 60_000;
@@ -22,7 +22,7 @@ const RETRY_MS = 30_000;
 const CACHED_MAX = 64;
 
 export class RemoteChoices {
-  private readonly cache = new Recent<string, { until: number; result: Promise<Loaded> }>(CACHED_MAX);
+  private readonly cache = new LruCache<string, { until: number; result: Promise<Loaded> }>(CACHED_MAX);
 
   constructor(private readonly deps: { clock: Clock; isolate: Isolate; privateHosts(): readonly string[] }) {}
 
@@ -35,10 +35,11 @@ export class RemoteChoices {
   ): Promise<void> {
     let sources = sourcesIn(parameters);
     if (sources.length === 0) return;
-    const jobs = run && expand(parameters, run.inputs, run.context, undefined, { keepsInvalid: true }).jobs;
+    const jobs = run && expandToolRequest(parameters, run.inputs, run.context, undefined, { keepsInvalid: true }).jobs;
     if (jobs?.length) {
       sources = [];
-      for (const { state } of jobs) mapState(parameters, state, (parameter) => sources.push(...sourcesIn([parameter])));
+      for (const { state } of jobs)
+        mapToolState(parameters, state, (parameter) => sources.push(...sourcesIn([parameter])));
     }
     await Promise.all(
       [...new Set(sources)].map(async (source) => {
@@ -47,7 +48,7 @@ export class RemoteChoices {
     );
   }
 
-  private cached(source: UrlSource): Promise<Loaded> {
+  private cached(source: UrlOptionSource): Promise<Loaded> {
     const now = this.deps.clock.now();
     const key = JSON.stringify([source.remote, source.postprocess]);
     const known = this.cache.get(key);
@@ -60,9 +61,9 @@ export class RemoteChoices {
     return result;
   }
 
-  private async fetch({ remote, postprocess }: UrlSource): Promise<Loaded> {
+  private async fetch({ remote, postprocess }: UrlOptionSource): Promise<Loaded> {
     const { clock, privateHosts } = this.deps;
-    const options = { privateHosts: privateHosts(), bytesMax: LIMITS.inputBytes };
+    const options = { privateHosts: privateHosts(), bytesMax: ISOLATE_LIMITS.inputBytes };
     let missing: string | undefined;
     const failed = (error: unknown) => {
       missing ??= `The choices could not be loaded: ${describeError(error)}`;
@@ -101,7 +102,7 @@ export class RemoteChoices {
   }
 }
 
-function sourcesIn(parameters: readonly LoadedParameter[]): UrlSource[] {
+function sourcesIn(parameters: readonly LoadedParameter[]): UrlOptionSource[] {
   return parameters.flatMap(({ dynamic, test, inputs = [], cases = [] }) =>
     dynamic?.source.kind === 'url'
       ? [dynamic.source]

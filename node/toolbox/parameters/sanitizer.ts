@@ -2,7 +2,7 @@
  * Sanitises user text for the shell: each disallowed character becomes an escape token (`'` → `__sq__`) or `X`. The
  * default rules are Galaxy's; a `<sanitizer>` overrides them per parameter.
  */
-import { elements, flag, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { childElements, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 export type Sanitize = (text: string) => string;
 
@@ -61,10 +61,10 @@ export const noSanitize: Sanitize = (text) => text;
 
 /** Parses a `<sanitizer>`. As in Galaxy, unknown elements and presets are ignored and allow no extra characters. */
 export function parseSanitizer(given: XmlElement): Sanitize {
-  if (!flag(given.attributes.sanitize, true)) return noSanitize;
+  if (!parseXmlBoolean(given.attributes.sanitize, true)) return noSanitize;
   let allowed = new Set(ALLOWED);
   let named = new Map(ESCAPE_TOKENS);
-  for (const child of elements(given)) {
+  for (const child of childElements(given)) {
     if (child.name === 'valid') allowed = validCharacters(child);
     else if (child.name === 'mapping') named = mapping(child);
   }
@@ -73,7 +73,7 @@ export function parseSanitizer(given: XmlElement): Sanitize {
 
 function validCharacters(given: XmlElement): Set<string> {
   const characters = new Set(expandCharacterSets(given.attributes.initial ?? 'default'));
-  for (const change of elements(given)) {
+  for (const change of childElements(given)) {
     const { preset = 'none', value = '' } = change.attributes;
     const changed = expandCharacterSets(preset) + value;
     if (change.name === 'add') for (const char of changed) characters.add(char);
@@ -113,7 +113,7 @@ function splitOutsideQuotes(text: string, separator: string): string[] {
 
 function mapping(given: XmlElement): Map<string, string> {
   const named = mappingOf(given.attributes.initial ?? 'default');
-  for (const change of elements(given)) {
+  for (const change of childElements(given)) {
     const { preset = 'none', target } = change.attributes;
     const source = change.attributes.source ?? change.attributes.value;
     if (change.name === 'add') {

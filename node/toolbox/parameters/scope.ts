@@ -3,41 +3,41 @@
  * Parameters that come later in the form are looked up in the submitted values.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { Effort } from '../cheetah/pattern.js';
+import { StepBudget } from '../cheetah/pattern.js';
 import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';
-import { isObject, type Reference, readReferences } from './data-reference.js';
+import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 
 /** Looks up a group's submitted value for a parameter that has not been resolved yet. */
-export type Said = (name: string) => JsonValue | undefined;
+export type SubmittedValueLookup = (name: string) => JsonValue | undefined;
 
 interface Group {
   state: JsonObject;
-  submitted: Said | undefined;
+  submitted: SubmittedValueLookup | undefined;
 }
 
-export interface Find {
+export interface ParameterLookup {
   /** Returns the value of the referenced parameter, or undefined if it is unknown. */
   find(reference: string): JsonValue | undefined;
   /** The step budget shared by all regular expressions and Python expressions of the request. */
-  readonly effort?: Effort;
+  readonly effort?: StepBudget;
 }
 
 /** Step budget per request, about one second of CPU time. */
 const STEPS_MAX = 2_000_000;
 
-export function requestEffort(): Effort {
-  return new Effort(STEPS_MAX);
+export function createRequestStepBudget(): StepBudget {
+  return new StepBudget(STEPS_MAX);
 }
 
 /** A scope that contains no parameters. */
-export const NO_SCOPE: Find = { find: () => undefined };
+export const EMPTY_PARAMETER_SCOPE: ParameterLookup = { find: () => undefined };
 
-export class Scope implements Find {
+export class ParameterScope implements ParameterLookup {
   private readonly groups: Group[] = [];
 
-  constructor(readonly effort: Effort = requestEffort()) {}
+  constructor(readonly effort: StepBudget = createRequestStepBudget()) {}
 
-  enter(state: JsonObject, submitted?: Said): void {
+  enter(state: JsonObject, submitted?: SubmittedValueLookup): void {
     this.groups.push({ state, submitted });
   }
 
@@ -46,8 +46,8 @@ export class Scope implements Find {
   }
 
   /** Returns a snapshot of the current group stack, for later lookups. */
-  copy(): Scope {
-    const copy = new Scope(this.effort);
+  copy(): ParameterScope {
+    const copy = new ParameterScope(this.effort);
     copy.groups.push(...this.groups);
     return copy;
   }
@@ -57,7 +57,7 @@ export class Scope implements Find {
     for (const { state, submitted } of [...this.groups].reverse()) {
       const current = Object.hasOwn(state, first) ? state[first] : submitted?.(first);
       if (current === undefined) continue;
-      const found = rest.length === 0 ? current : within(current, rest);
+      const found = rest.length === 0 ? current : followStatePath(current, rest);
       if (found !== undefined) return found;
     }
     // Fall back to the last path component, in case the path names the group that is currently being resolved.
@@ -67,7 +67,7 @@ export class Scope implements Find {
 }
 
 /** Follows a path such as `a|b_0|c` into a state value. `b_0` is the first instance of the repeat `b`. */
-export function within(value: JsonValue, path: readonly string[]): JsonValue | undefined {
+export function followStatePath(value: JsonValue, path: readonly string[]): JsonValue | undefined {
   let current: JsonValue | undefined = value;
   for (const name of path) {
     if (!isObject(current)) return undefined;
@@ -83,22 +83,28 @@ export function within(value: JsonValue, path: readonly string[]): JsonValue | u
 }
 
 /** Returns the datasets that a data parameter's value refers to, including those in collections. */
-export function datasetsIn(value: JsonValue | undefined, context: ToolContext | undefined): ToolDataset[] {
-  const read = readReferences(value);
+export function resolveParameterDatasets(
+  value: JsonValue | undefined,
+  context: ToolContext | undefined,
+): ToolDataset[] {
+  const read = parseDataReferences(value);
   if (!context || !('references' in read)) return [];
   return read.references.flatMap((reference) => datasetsOfReference(reference, context));
 }
 
-export function datasetsOfReference(reference: Reference, context: ToolContext): ToolDataset[] {
+export function datasetsOfReference(reference: DataInputReference, context: ToolContext): ToolDataset[] {
   const { src, id } = reference;
   const element = src === 'dce' ? context.element?.(id) : undefined;
   const dataset = src === 'hda' ? context.dataset(id) : element && 'dataset' in element ? element.dataset : undefined;
   if (dataset) return [dataset];
-  return (collectionOf(reference, context)?.elements ?? []).map((one) => one.dataset);
+  return (resolveCollectionReference(reference, context)?.elements ?? []).map((one) => one.dataset);
 }
 
 /** Resolves a reference to a collection, by its own id or by its element id in a parent collection. */
-export function collectionOf({ src, id }: Reference, context: ToolContext): ToolCollection | undefined {
+export function resolveCollectionReference(
+  { src, id }: DataInputReference,
+  context: ToolContext,
+): ToolCollection | undefined {
   if (src === 'hda') return undefined;
   const found = context.collection(id);
   if (found || src !== 'dce') return found;

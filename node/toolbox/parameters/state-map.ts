@@ -4,22 +4,26 @@ import type { LoadedParameter } from '../loaded.js';
 import { isObject } from './data-reference.js';
 
 /** Maps the value of a non-group parameter. Returning undefined omits the parameter. */
-export type Leaf<T> = (parameter: LoadedParameter, stored: JsonValue) => T | undefined;
+export type ParameterValueMapper<T> = (parameter: LoadedParameter, stored: JsonValue) => T | undefined;
 
 export interface MappedState<T> {
   [name: string]: T | MappedState<T> | MappedState<T>[];
 }
 
-export function mapState<T>(parameters: readonly LoadedParameter[], state: JsonObject, leaf: Leaf<T>): MappedState<T> {
+export function mapToolState<T>(
+  parameters: readonly LoadedParameter[],
+  state: JsonObject,
+  leaf: ParameterValueMapper<T>,
+): MappedState<T> {
   const one = (parameter: LoadedParameter, stored: JsonValue): MappedState<T>[string] | undefined => {
     const inner = isObject(stored) ? stored : {};
     switch (parameter.type) {
       case 'conditional':
-        return mapState(chosenInputs(parameter, inner), inner, leaf);
+        return mapToolState(getActiveCaseInputs(parameter, inner), inner, leaf);
       case 'section':
-        return mapState(parameter.inputs ?? [], inner, leaf);
+        return mapToolState(parameter.inputs ?? [], inner, leaf);
       case 'repeat':
-        return listOf(stored).map((item) => mapState(parameter.inputs ?? [], isObject(item) ? item : {}, leaf));
+        return listOf(stored).map((item) => mapToolState(parameter.inputs ?? [], isObject(item) ? item : {}, leaf));
       default:
         return leaf(parameter, stored);
     }
@@ -33,7 +37,7 @@ export function mapState<T>(parameters: readonly LoadedParameter[], state: JsonO
 }
 
 /** Returns a conditional's test parameter and the parameters of its active case. */
-export function chosenInputs(parameter: LoadedParameter, state: JsonObject): LoadedParameter[] {
+export function getActiveCaseInputs(parameter: LoadedParameter, state: JsonObject): LoadedParameter[] {
   const index = state.__current_case__;
   const inner = typeof index === 'number' ? (parameter.cases?.[index]?.inputs ?? []) : [];
   return [...(parameter.test ? [parameter.test] : []), ...inner];

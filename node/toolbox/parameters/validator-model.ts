@@ -1,7 +1,7 @@
 /** Describes `<validator>` elements as data, so that external clients can build forms and validate requests. */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { bound } from './value-rules.js';
+import { elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { parseRangeLimit } from './value-rules.js';
 
 type Schemas = components['schemas'];
 export type ValidatorModel =
@@ -17,22 +17,22 @@ export type ValidatorModel =
  */
 export function validatorModel(given: XmlElement, message: string): ValidatorModel | undefined {
   const { type } = given.attributes;
-  const common = { message, negate: flag(given.attributes.negate, false), implicit: false };
+  const common = { message, negate: parseXmlBoolean(given.attributes.negate, false), implicit: false };
   switch (type) {
     case 'in_range':
       return {
         ...common,
         type,
         ...bounds(given),
-        exclude_min: flag(given.attributes.exclude_min, false),
-        exclude_max: flag(given.attributes.exclude_max, false),
+        exclude_min: parseXmlBoolean(given.attributes.exclude_min, false),
+        exclude_max: parseXmlBoolean(given.attributes.exclude_max, false),
       };
     case 'length':
       return { ...common, type, ...bounds(given) };
     case 'regex':
-      return { ...common, type, expression: (textOf(given) || given.attributes.expression || '').trim() };
+      return { ...common, type, expression: (elementText(given) || given.attributes.expression || '').trim() };
     case 'expression':
-      return { ...common, type, expression: textOf(given).trim() };
+      return { ...common, type, expression: elementText(given).trim() };
     case 'empty_field':
     case 'no_options':
       return { ...common, type };
@@ -42,6 +42,6 @@ export function validatorModel(given: XmlElement, message: string): ValidatorMod
 }
 
 function bounds(given: XmlElement): { min: number | null; max: number | null } {
-  const [min, max] = [bound(given, 'min'), bound(given, 'max')];
+  const [min, max] = [parseRangeLimit(given, 'min'), parseRangeLimit(given, 'max')];
   return { min: Number.isFinite(min) ? min : null, max: Number.isFinite(max) ? max : null };
 }

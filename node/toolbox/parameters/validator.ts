@@ -2,26 +2,34 @@
  * Parses and runs `<validator>` elements for parameter values. Python expressions run in the template interpreter,
  * without `eval` or file access. Dataset validators are in dataset-validator.ts.
  */
-import { Effort, PatternExhausted } from '../cheetah/pattern.js';
+import { PatternStepLimitError, StepBudget } from '../cheetah/pattern.js';
 import { TemplateError } from '../cheetah/template.js';
-import { Float, truth, type Value } from '../cheetah/values.js';
-import { malformed, unsupported } from '../errors.js';
+import { Float, isTruthy, type PyValue } from '../cheetah/values.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ToolContext } from '../tool.js';
-import { expressionIn } from '../wrapper/source-template.js';
-import { flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { datasetValidator, type ValidateDataset } from './dataset-validator.js';
-import { pythonPattern } from './python-pattern.js';
+import { compileElementExpression } from '../wrapper/source-template.js';
+import { elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { parseDatasetValidator, type ValidateDataset } from './dataset-validator.js';
+import { compilePythonPattern } from './python-pattern.js';
 import { type ValidatorModel, validatorModel } from './validator-model.js';
-import { bound, inRange, inTable, type Validated } from './value-rules.js';
+import { createRangeCheck, isValueInDataTable, parseRangeLimit, type ValidatorInput } from './value-rules.js';
 
 /** Returns an error message if the value is invalid, otherwise undefined. `effort` is the request's step budget. */
-export type Validate = (value: Validated, context?: Pick<ToolContext, 'tables'>, effort?: Effort) => string | undefined;
+export type ValueValidator = (
+  value: ValidatorInput,
+  context?: Pick<ToolContext, 'tables'>,
+  effort?: StepBudget,
+) => string | undefined;
 
 export type ParsedValidator =
-  | { on: 'value'; type: string; check: Validate; model: ValidatorModel | undefined }
+  | { on: 'value'; type: string; check: ValueValidator; model: ValidatorModel | undefined }
   | { on: 'dataset'; type: string; check: ValidateDataset };
 
-type ValuePredicate = (value: Validated, context: Pick<ToolContext, 'tables'> | undefined, effort: Effort) => boolean;
+type ValuePredicate = (
+  value: ValidatorInput,
+  context: Pick<ToolContext, 'tables'> | undefined,
+  effort: StepBudget,
+) => boolean;
 
 const SHOWN_MAX = 60;
 /** Step limit per validation (tens of milliseconds), because validation blocks the event loop. */
@@ -30,18 +38,18 @@ const STEPS_MAX = 50_000;
 /** Parses a `<validator>`. `checked` rejects unsupported expressions at parse time; `float` marks a float parameter. */
 export function parseValidator(given: XmlElement, checked = true, float = false): ParsedValidator {
   const { type = '', message } = given.attributes;
-  const negate = flag(given.attributes.negate, false);
-  if (type === '') throw malformed('a <validator> has no type', given);
-  const dataset = datasetValidator(given);
+  const negate = parseXmlBoolean(given.attributes.negate, false);
+  if (type === '') throw invalidWrapperError('a <validator> has no type', given);
+  const dataset = parseDatasetValidator(given);
   if (dataset) return { on: 'dataset', type, check: dataset };
   const { passes, otherwise, skips } = valueRule(given, type, checked, float);
-  const check: Validate = (value, context, effort) => {
+  const check: ValueValidator = (value, context, effort) => {
     if (skips?.(value)) return undefined;
     try {
-      const isValid = passes(value, context, new Effort(STEPS_MAX, effort));
+      const isValid = passes(value, context, new StepBudget(STEPS_MAX, effort));
       return isValid === negate ? formatMessage(message, otherwise, value) : undefined;
     } catch (error) {
-      if (!(error instanceof PatternExhausted)) throw error;
+      if (!(error instanceof PatternStepLimitError)) throw error;
       return 'Checking this value took too long. Try a shorter value.';
     }
   };
@@ -49,7 +57,7 @@ export function parseValidator(given: XmlElement, checked = true, float = false)
 }
 
 /** Returns the wrapper's error message with `%s` replaced by the value, or else the default message. */
-function formatMessage(message: string | undefined, otherwise: string, value: Validated): string {
+function formatMessage(message: string | undefined, otherwise: string, value: ValidatorInput): string {
   if (message === undefined) return otherwise;
   const text = String(value ?? '');
   return message.replace('%s', () => (text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text));
@@ -58,7 +66,7 @@ function formatMessage(message: string | undefined, otherwise: string, value: Va
 interface Rule {
   passes: ValuePredicate;
   otherwise: string;
-  skips?: (value: Validated) => boolean;
+  skips?: (value: ValidatorInput) => boolean;
 }
 
 function valueRule(given: XmlElement, type: string, checked: boolean, float: boolean): Rule {
@@ -66,15 +74,15 @@ function valueRule(given: XmlElement, type: string, checked: boolean, float: boo
     case 'expression':
       return expressionRule(given, checked, float);
     case 'in_range': {
-      const [min, max] = [bound(given, 'min'), bound(given, 'max')];
+      const [min, max] = [parseRangeLimit(given, 'min'), parseRangeLimit(given, 'max')];
       return {
-        passes: inRange(given, min, max),
+        passes: createRangeCheck(given, min, max),
         otherwise: `The value must be between ${min} and ${max}.`,
         skips: (value) => value === null || value === '',
       };
     }
     case 'length': {
-      const [min, max] = [bound(given, 'min'), bound(given, 'max')];
+      const [min, max] = [parseRangeLimit(given, 'min'), parseRangeLimit(given, 'max')];
       return {
         passes: (value) => {
           const length = [...String(value ?? '')].length;
@@ -84,8 +92,8 @@ function valueRule(given: XmlElement, type: string, checked: boolean, float: boo
       };
     }
     case 'regex': {
-      const source = (textOf(given) || given.attributes.expression || '').trim();
-      const pattern = pythonPattern(source, given);
+      const source = (elementText(given) || given.attributes.expression || '').trim();
+      const pattern = compilePythonPattern(source, given);
       return {
         passes: (value, _, effort) => pattern.match(String(value ?? ''), effort) !== undefined,
         otherwise: `The value must match ${source}.`,
@@ -99,7 +107,7 @@ function valueRule(given: XmlElement, type: string, checked: boolean, float: boo
     case 'value_not_in_data_table':
       return tableRule(given, type === 'value_in_data_table');
     default:
-      throw unsupported(`the validator "${type}"`, given);
+      throw unsupportedFeatureError(`the validator "${type}"`, given);
   }
 }
 
@@ -110,20 +118,21 @@ const isNonEmpty: ValuePredicate = (value) => value !== null && String(value) !=
  * value.
  */
 function expressionRule(given: XmlElement, checked: boolean, float: boolean): Rule {
-  if (textOf(given).trim() === '') throw malformed('a <validator type="expression"> has no expression', given);
-  const expression = expressionIn({ ...given, children: trimmed(given) }, checked);
+  if (elementText(given).trim() === '')
+    throw invalidWrapperError('a <validator type="expression"> has no expression', given);
+  const expression = compileElementExpression({ ...given, children: trimmed(given) }, checked);
   return {
     passes: (value, _, effort) => {
-      const seen: Value = typeof value === 'number' && float ? new Float(value) : value;
+      const seen: PyValue = typeof value === 'number' && float ? new Float(value) : value;
       try {
-        return truth(expression.evaluate(new Map([['value', seen]]), { effort }));
+        return isTruthy(expression.evaluate(new Map([['value', seen]]), { effort }));
       } catch (error) {
-        if (error instanceof TemplateError && error.fault === 'limit') throw new PatternExhausted(error.reason);
+        if (error instanceof TemplateError && error.fault === 'limit') throw new PatternStepLimitError(error.reason);
         if (error instanceof TemplateError) return false;
         throw error;
       }
     },
-    otherwise: `The value does not satisfy ${textOf(given).trim()}.`,
+    otherwise: `The value does not satisfy ${elementText(given).trim()}.`,
   };
 }
 
@@ -146,9 +155,9 @@ function trimmed({ children }: XmlElement): XmlElement['children'] {
 
 function tableRule(given: XmlElement, wanted: boolean): Rule {
   const { table_name: table, metadata_column: column = '0' } = given.attributes;
-  if (!table) throw malformed(`<validator type="${given.attributes.type}"> needs table_name`, given);
+  if (!table) throw invalidWrapperError(`<validator type="${given.attributes.type}"> needs table_name`, given);
   return {
-    passes: (value, context) => inTable(context, table, column, String(value ?? '')) === wanted,
+    passes: (value, context) => isValueInDataTable(context, table, column, String(value ?? '')) === wanted,
     otherwise: wanted
       ? `The value is not in the data table ${table} of this node.`
       : `The value already exists in the data table ${table} on this node.`,

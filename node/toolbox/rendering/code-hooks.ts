@@ -2,18 +2,18 @@
  * Runs the hooks in a wrapper's `<code>`, with stubs of the few Galaxy server objects that they commonly use. Accessing
  * anything else raises an uncatchable error.
  */
-import { metadataOf } from '../../../protocol/account/records.js';
-import { unsupported } from '../cheetah/errors.js';
-import { call, define } from '../cheetah/functions.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
+import { unsupportedConstructError } from '../cheetah/errors.js';
+import { call, defineBuiltin } from '../cheetah/functions.js';
 import { type RenderOptions, str, TemplateError } from '../cheetah/template.js';
-import { Dict, PyObject, type Value } from '../cheetah/values.js';
-import { extensionOf } from '../dataset-facts.js';
-import { toolErrors, translated } from '../errors.js';
+import { Dict, PyObject, type PyValue } from '../cheetah/values.js';
+import { getEffectiveExtension } from '../dataset-attributes.js';
+import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
-import { datasetsIn } from '../parameters/scope.js';
+import { resolveParameterDatasets } from '../parameters/scope.js';
 import type { ExpandedJob, PlannedOutput } from '../tool.js';
-import { CLASS_ATTRIBUTE } from '../wrapper/code-xml.js';
-import { type NamesDeps, namesOf } from './names.js';
+import { CLASS_ATTRIBUTE_ALIAS } from '../wrapper/code-xml.js';
+import { buildTemplateVariables, type TemplateVariableDeps } from './names.js';
 import { DatasetValue } from './template-values.js';
 
 const STEPS_MAX = 100_000;
@@ -21,28 +21,28 @@ const STEPS_MAX = 100_000;
 class HookObject extends PyObject {
   constructor(
     readonly typeName: string,
-    private readonly members: Record<string, Value> = {},
-    private readonly fallback?: (name: string) => Value | undefined,
+    private readonly members: Record<string, PyValue> = {},
+    private readonly fallback?: (name: string) => PyValue | undefined,
   ) {
     super();
   }
 
-  attribute(name: string): Value {
+  attribute(name: string): PyValue {
     const found = Object.hasOwn(this.members, name) ? this.members[name] : this.fallback?.(name);
-    if (found === undefined) throw unsupported(`${this.typeName}.${name} in <code>`);
+    if (found === undefined) throw unsupportedConstructError(`${this.typeName}.${name} in <code>`);
     return found;
   }
 
   override text(): string {
-    throw unsupported(`${this.typeName} as text in <code>`);
+    throw unsupportedConstructError(`${this.typeName} as text in <code>`);
   }
 }
 
 /** Runs the `validate_input` hooks and returns their error messages by parameter. */
-export function hookErrors(
+export function runValidationHooks(
   tool: LoadedTool,
   job: ExpandedJob,
-  deps: NamesDeps,
+  deps: TemplateVariableDeps,
   effort: RenderOptions['effort'],
 ): Record<string, string> {
   const hooks = (tool.hooks ?? []).filter(({ event }) => event === 'validate_input');
@@ -78,11 +78,16 @@ export function hookErrors(
  * Runs the `exec_` hooks, which may set the datatype and metadata of the planned outputs.
  * @throws `toolbox/template`
  */
-export function runOutputHooks(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps, outputs: PlannedOutput[]): void {
+export function runOutputHooks(
+  tool: LoadedTool,
+  job: ExpandedJob,
+  deps: TemplateVariableDeps,
+  outputs: PlannedOutput[],
+): void {
   for (const { event, module, name } of tool.hooks ?? []) {
     if (event === 'validate_input') continue;
     const values = valuesOf(tool, job, deps);
-    const named = new Map<string, Value>([
+    const named = new Map<string, PyValue>([
       ['inp_data', new Dict(Object.keys(job.inputs).map((path) => [path, values.get(path) ?? new HookObject(path)]))],
       ['out_data', new Dict(outputs.map((output) => [output.name, outputObject(output)]))],
       ['param_dict', values],
@@ -90,13 +95,15 @@ export function runOutputHooks(tool: LoadedTool, job: ExpandedJob, deps: NamesDe
     ]);
     if (event === 'exec_after_process') for (const log of ['stdout', 'stderr']) named.set(log, new HookObject(log));
     const args = { positional: [application()], named };
-    runWithoutMutation(tool, values, () => translated(false, () => module.call(name, args, { stepsMax: STEPS_MAX })));
+    runWithoutMutation(tool, values, () =>
+      translateTemplateErrors(false, () => module.call(name, args, { stepsMax: STEPS_MAX })),
+    );
   }
 }
 
 /** Runs a hook and throws if it modified the parameters: Galaxy would apply that change, but this node cannot. */
 function runWithoutMutation(tool: LoadedTool, values: Dict, run: () => void): void {
-  const leaves = (value: Value): Value[] =>
+  const leaves = (value: PyValue): PyValue[] =>
     value instanceof Dict ? value.values().flatMap(leaves) : Array.isArray(value) ? value.flatMap(leaves) : [value];
   const before = leaves(values);
   run();
@@ -109,18 +116,18 @@ function runWithoutMutation(tool: LoadedTool, values: Dict, run: () => void): vo
   });
 }
 
-function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps): Dict {
-  const names = namesOf(tool, job, deps, { purpose: 'filter', inputPath: () => '' });
+function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: TemplateVariableDeps): Dict {
+  const names = buildTemplateVariables(tool, job, deps, { purpose: 'filter', inputPath: () => '' });
   return new Dict(
     tool.inputs.map(({ name }) => {
       const value = names.get(name) ?? null;
-      const [dataset] = value instanceof DatasetValue ? datasetsIn(job.state[name], deps.context) : [];
+      const [dataset] = value instanceof DatasetValue ? resolveParameterDatasets(job.state[name], deps.context) : [];
       if (dataset === undefined) return [name, value];
-      const extension = extensionOf(dataset);
+      const extension = getEffectiveExtension(dataset);
       const datatype = Object.assign(new HookObject('datatype', { file_ext: extension }), {
         is: (type: string) => deps.accepts([type], extension),
       });
-      const known = metadataOf(dataset.content, dataset.record);
+      const known = getMergedMetadata(dataset.content, dataset.record);
       const metadata = new HookObject('metadata', {}, (key) => {
         const one = Object.hasOwn(known, key) ? known[key] : null;
         return Array.isArray(one) ? one.map(String) : typeof one === 'object' ? null : one;
@@ -131,7 +138,7 @@ function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps): Dict {
 }
 
 function outputObject(output: PlannedOutput): HookObject {
-  const assign = (name: string, value: Value) => {
+  const assign = (name: string, value: PyValue) => {
     // Store None as an empty string, which clears the metadata detected from the content.
     output.metadata = {
       ...output.metadata,
@@ -139,7 +146,7 @@ function outputObject(output: PlannedOutput): HookObject {
     };
     return true;
   };
-  const retype = define('change_datatype', 'ext', ([extension = null]) => {
+  const retype = defineBuiltin('change_datatype', 'ext', ([extension = null]) => {
     output.extension = str(extension);
     return null;
   });
@@ -150,16 +157,16 @@ function outputObject(output: PlannedOutput): HookObject {
 }
 
 function application(): HookObject {
-  const nothing = define('save', 'item?', () => null);
+  const nothing = defineBuiltin('save', 'item?', () => null);
   const session = new HookObject('session', { add: nothing, flush: nothing, commit: nothing });
   const registry = new HookObject('datatypes_registry', {
-    get_datatype_by_extension: define(
+    get_datatype_by_extension: defineBuiltin(
       'get_datatype_by_extension',
       'ext',
       ([extension = null]) =>
-        new HookObject('datatype', { [CLASS_ATTRIBUTE]: define(str(extension), '', () => null, true) }),
+        new HookObject('datatype', { [CLASS_ATTRIBUTE_ALIAS]: defineBuiltin(str(extension), '', () => null, true) }),
     ),
-    change_datatype: define('change_datatype', 'data ext', ([data = null, extension = null], meter) => {
+    change_datatype: defineBuiltin('change_datatype', 'data ext', ([data = null, extension = null], meter) => {
       call(meter.attribute(data, 'change_datatype') ?? null, [extension], meter);
       return data;
     }),

@@ -4,14 +4,14 @@
  */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Float, TemplateObject, type Value } from '../cheetah/values.js';
+import { Callable, Float, type PyValue, TemplateObject } from '../cheetah/values.js';
 import { nameSanitize, type Sanitize } from '../parameters/sanitizer.js';
-import { cleanText, type DatasetValue, type NoDataset } from './template-values.js';
+import { type AbsentDatasetValue, type DatasetValue, toSanitizedValue } from './template-values.js';
 
 /** The template value of a parameter that accepts multiple datasets. */
-export class DatasetsValue extends TemplateObject {
+export class DatasetListValue extends TemplateObject {
   readonly typeName = 'DatasetListWrapper';
-  constructor(private readonly datasets: readonly (DatasetValue | NoDataset)[]) {
+  constructor(private readonly datasets: readonly (DatasetValue | AbsentDatasetValue)[]) {
     super();
   }
   text(): string {
@@ -20,16 +20,16 @@ export class DatasetsValue extends TemplateObject {
   override truth(): boolean {
     return this.datasets.some((dataset) => dataset.truth());
   }
-  override plain(): Value {
+  override plain(): PyValue {
     return [...this.datasets];
   }
-  override iterate(): Value[] {
+  override iterate(): PyValue[] {
     return [...this.datasets];
   }
   override is(type: string): boolean {
     return type === 'list' || type === this.typeName;
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     switch (name) {
       case 'is_collection':
         return false;
@@ -47,7 +47,7 @@ export class DatasetsValue extends TemplateObject {
 }
 
 /** Implements `get_datasets_for_group`, which selects datasets by their `group:` tag. */
-function ofGroup(datasets: readonly (DatasetValue | NoDataset)[]): Callable {
+function ofGroup(datasets: readonly (DatasetValue | AbsentDatasetValue)[]): Callable {
   return new Callable('get_datasets_for_group', ({ positional: [group] }) => {
     const wanted = str(group ?? '');
     return datasets.filter((dataset) => dataset.isOfGroup(wanted));
@@ -59,7 +59,7 @@ export interface CollectionElement {
   value: DatasetValue | CollectionValue;
 }
 
-export interface CollectionFacts {
+export interface TemplateCollectionInfo {
   name: string;
   hid: number;
   type: string;
@@ -73,7 +73,7 @@ const LISTED_MAX = 100_000;
 export class CollectionValue extends TemplateObject {
   readonly typeName = 'DatasetCollectionWrapper';
   constructor(
-    private readonly info: CollectionFacts,
+    private readonly info: TemplateCollectionInfo,
     private readonly elements: readonly CollectionElement[],
     private readonly clean: Sanitize = nameSanitize,
   ) {
@@ -85,14 +85,14 @@ export class CollectionValue extends TemplateObject {
   override truth(): boolean {
     return this.elements.length > 0;
   }
-  override iterate(): Value[] {
+  override iterate(): PyValue[] {
     return this.elements.map(({ value }) => value);
   }
-  override item(key: Value): Value | undefined {
+  override item(key: PyValue): PyValue | undefined {
     return typeof key === 'string' || key instanceof TemplateObject ? this.named(str(key)) : undefined;
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     const { info, elements } = this;
     switch (name) {
       case 'is_collection':
@@ -100,7 +100,7 @@ export class CollectionValue extends TemplateObject {
         return true;
       case 'name':
       case 'element_identifier':
-        return cleanText(info.identifier ?? info.name, this.clean);
+        return toSanitizedValue(info.identifier ?? info.name, this.clean);
       case 'hid':
         return info.hid;
       case 'collection_type':
@@ -137,12 +137,12 @@ export class CollectionValue extends TemplateObject {
     }
   }
 
-  private row(identifier: string): Value[] {
+  private row(identifier: string): PyValue[] {
     const values = this.info.sheet?.rows[identifier] ?? [];
     return values.map((one) => (typeof one === 'number' && !Number.isInteger(one) ? new Float(one) : one));
   }
 
-  private named(key: string): Value | undefined {
+  private named(key: string): PyValue | undefined {
     return this.element(key)?.value;
   }
 
@@ -169,7 +169,7 @@ export class CollectionValue extends TemplateObject {
 }
 
 /** An optional collection that was not given. */
-export class NoCollection extends TemplateObject {
+export class AbsentCollectionValue extends TemplateObject {
   readonly typeName = 'DatasetCollectionWrapper';
   text(): string {
     return 'None';
@@ -177,10 +177,10 @@ export class NoCollection extends TemplateObject {
   override truth(): boolean {
     return false;
   }
-  override iterate(): Value[] {
+  override iterate(): PyValue[] {
     return [];
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     switch (name) {
       case 'is_collection':
         return true;

@@ -5,21 +5,27 @@
 
 import { dirname, join } from 'node:path';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { type RenderOptions, Scratch, type Template } from '../cheetah/template.js';
-import type { Value } from '../cheetah/values.js';
-import { toolErrors, translated } from '../errors.js';
+import { type RenderOptions, type Template, TemplateScratchSpace } from '../cheetah/template.js';
+import type { PyValue } from '../cheetah/values.js';
+import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
-import { type PlanDeps, planOutputs } from '../outputs/outputs.js';
+import { type OutputPlanDeps, planOutputs } from '../outputs/outputs.js';
 import { tableProgramCommand } from '../table-program/launch.js';
 import type { ExpandedJob, OutputPlan, PreparedCommand } from '../tool.js';
-import { templateAt } from '../wrapper/source-template.js';
+import { compileAttributeTemplate } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
-import { inputFacts, quotesIn, watchQuotes, withoutQuotes, withWritten } from './input-files.js';
-import { inputsJson } from './inputs-json.js';
-import { namesOf } from './names.js';
+import {
+  countShellQuotes,
+  createInputFileAccess,
+  maskShellQuotes,
+  trackShellQuoteReads,
+  withInMemoryFiles,
+} from './input-files.js';
+import { renderInputsJson } from './inputs-json.js';
+import { buildTemplateVariables } from './names.js';
 import { OutputCollectionValue, type OutputNode } from './output-values.js';
-import { applicationValue, originValues } from './server-values.js';
-import { NoDataset, OutputValue } from './template-values.js';
+import { createDatasetOriginLookup, createGalaxyAppStub } from './server-values.js';
+import { AbsentDatasetValue, OutputValue } from './template-values.js';
 
 export interface CommandFiles {
   inputPath(dataset: string): string;
@@ -40,7 +46,7 @@ const CONFIG_FOLDER = '.configs';
 export function prepareCommand(
   tool: LoadedTool,
   job: ExpandedJob,
-  deps: PlanDeps,
+  deps: OutputPlanDeps,
   files: CommandFiles,
 ): PreparedCommand {
   const { command } = tool;
@@ -54,16 +60,16 @@ export function prepareCommand(
       return path === undefined ? undefined : safePath(path);
     },
   };
-  const names: Map<string, Value> = namesOf(tool, job, deps, {
+  const names: Map<string, PyValue> = buildTemplateVariables(tool, job, deps, {
     purpose: 'command',
     ...paths,
-    origin: originValues(deps.context),
+    origin: createDatasetOriginLookup(deps.context),
     edamFormat: deps.edamFormat,
   });
-  names.set('__app__', applicationValue(deps.context));
+  names.set('__app__', createGalaxyAppStub(deps.context));
   // Templates may refer to an output that a filter excluded, so default such outputs to an absent dataset.
   for (const { name, filterExpressions } of tool.outputs) {
-    if (filterExpressions.length > 0) names.set(name, new NoDataset());
+    if (filterExpressions.length > 0) names.set(name, new AbsentDatasetValue());
   }
   const { plan = planOutputs(tool, job, deps) } = files;
   for (const [name, value] of outputNames(plan, files, deps)) names.set(name, value);
@@ -73,10 +79,10 @@ export function prepareCommand(
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');
   // Seed the random numbers with the working folder, which is unique to this run.
-  const newScratch = () => new Scratch(files.workFolder, temporary, files.workFolder, files.now);
+  const newScratch = () => new TemplateScratchSpace(files.workFolder, temporary, files.workFolder, files.now);
   const scratch = newScratch();
-  const inputFiles = inputFacts(job, deps.context, files, metadataFiles);
-  const readable = withWritten(inputFiles, scratch.files);
+  const inputFiles = createInputFileAccess(job, deps.context, files, metadataFiles);
+  const readable = withInMemoryFiles(inputFiles, scratch.files);
   const renderOptions: RenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
@@ -89,7 +95,7 @@ export function prepareCommand(
     const text =
       file.kind === 'template'
         ? render(file.template, names, renderOptions)
-        : inputsJson(tool, job, file, deps.context, paths);
+        : renderInputsJson(tool, job, file, deps.context, paths);
     scratch.files.set(path, text);
   }
   const { dataManager } = tool;
@@ -101,19 +107,23 @@ export function prepareCommand(
   }
   const entryPoints = tool.entryPoints?.map((point) => {
     const filled = (text: string) =>
-      render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, renderOptions).trim();
+      render(
+        compileAttributeTemplate(text, point.spot, { check: false, python: tool.rules.python }),
+        names,
+        renderOptions,
+      ).trim();
     return { ...point, name: filled(point.name), url: filled(point.url) };
   });
   const trial = newScratch();
   for (const [path, text] of scratch.files) trial.files.set(path, text);
-  const { facts, sawQuotes } = watchQuotes(readable);
+  const { facts, sawQuotes } = trackShellQuoteReads(readable);
   const line = oneLine(render(command.template, names, { ...renderOptions, files: facts }));
   const unquotedOptions = {
     ...renderOptions,
     scratch: trial,
-    files: withoutQuotes(withWritten(inputFiles, trial.files)),
+    files: maskShellQuotes(withInMemoryFiles(inputFiles, trial.files)),
   };
-  if (sawQuotes() && quotesIn(line) !== quotesIn(render(command.template, names, unquotedOptions))) {
+  if (sawQuotes() && countShellQuotes(line) !== countShellQuotes(render(command.template, names, unquotedOptions))) {
     const reason = "it would copy one of the characters ' ` $ from an input file into the command";
     throw toolErrors('template', { file: command.spot.file, line: command.spot.line, reason });
   }
@@ -173,8 +183,8 @@ function serverNames(folder: string): [string, string][] {
  * Builds the template variables for outputs. Collection elements are available through their collection and by Galaxy's
  * part name.
  */
-function outputNames(plan: OutputPlan, files: CommandFiles, deps: PlanDeps): Map<string, Value> {
-  const names = new Map<string, Value>();
+function outputNames(plan: OutputPlan, files: CommandFiles, deps: OutputPlanDeps): Map<string, PyValue> {
+  const names = new Map<string, PyValue>();
   const tops = new Set([...plan.outputs, ...plan.collections].map(({ name }) => name));
   const inside = new Map<string, Map<string, OutputNode>>(plan.collections.map(({ name }) => [name, new Map()]));
   for (const output of plan.outputs) {
@@ -206,8 +216,8 @@ function innerLevel(level: Map<string, OutputNode>, identifier: string): Map<str
   return elements;
 }
 
-function render(template: Template, names: Map<string, Value>, renderOptions: RenderOptions): string {
-  const text = translated(false, () => template.render(names, renderOptions));
+function render(template: Template, names: Map<string, PyValue>, renderOptions: RenderOptions): string {
+  const text = translateTemplateErrors(false, () => template.render(names, renderOptions));
   if (text.includes('\u0000'))
     throw toolErrors('template', { file: '', line: 0, reason: 'the rendered text contains a NUL character' });
   return text;

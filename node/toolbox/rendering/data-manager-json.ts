@@ -4,13 +4,13 @@
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
-import { Dict, type Value } from '../cheetah/values.js';
+import { Dict, type PyValue } from '../cheetah/values.js';
 import type { LoadedTool } from '../loaded.js';
 import type { OutputPlan } from '../tool.js';
 
 export function dataManagerJson(
   tool: Pick<LoadedTool, 'inputs' | 'providedMetadataFile'>,
-  names: ReadonlyMap<string, Value>,
+  names: ReadonlyMap<string, PyValue>,
   { outputs }: OutputPlan,
   files: { outputPath(output: string): string; workFolder: string },
 ): { path: string; text: string }[] {
@@ -24,8 +24,12 @@ export function dataManagerJson(
       const file = files.outputPath(name);
       const id = /dataset_(\w+)\.dat$/.exec(file)?.[1] ?? name;
       return {
-        ...{ out_data_name: name, ext: extension, dataset_id: id, hda_id: id },
-        ...{ file_name: file, extra_files_path: `${file}_files` },
+        out_data_name: name,
+        ext: extension,
+        dataset_id: id,
+        hda_id: id,
+        file_name: file,
+        extra_files_path: `${file}_files`,
       };
     }),
     job_config: {
@@ -39,7 +43,7 @@ export function dataManagerJson(
   return [{ path: files.outputPath(first.name), text: text.replace(/[\u007f-\uffff]/g, escaped) }];
 }
 
-function stringifyLeaves(value: Value): JsonValue {
+function stringifyLeaves(value: PyValue): JsonValue {
   if (Array.isArray(value)) return value.map(stringifyLeaves);
   if (!(value instanceof Dict)) return str(value);
   return Object.fromEntries(value.keys().map((name) => [str(name), stringifyLeaves(value.get(name) ?? null)]));

@@ -1,10 +1,10 @@
 /** The files that a template can see and read: the inputs of its job and the files that its templates wrote. */
 
 import { closeSync, openSync, readSync } from 'node:fs';
-import { mainFile } from '../../../protocol/account/entries.js';
-import type { FileFacts } from '../cheetah/template.js';
+import { getPrimaryFile } from '../../../protocol/account/entries.js';
+import type { TemplateFileAccess } from '../cheetah/template.js';
 import type { ExpandedJob, ToolContext } from '../tool.js';
-import { datasetsOf } from './names.js';
+import { resolveJobDatasets } from './names.js';
 
 export interface InputPaths {
   inputPath(dataset: string): string;
@@ -20,17 +20,17 @@ const UNDERSCORE = 0x5f;
  * Gives templates read access to a job's inputs. `metadataFiles` holds the metadata file paths that templates have
  * requested.
  */
-export function inputFacts(
+export function createInputFileAccess(
   job: ExpandedJob,
   context: ToolContext,
   paths: InputPaths,
   metadataFiles: ReadonlySet<string>,
-): FileFacts {
+): TemplateFileAccess {
   let sizes: Map<string, number> | undefined;
   const size = (path: string) => {
     sizes ??= new Map(
-      datasetsOf(job, context)
-        .filter(({ content }) => mainFile(content) !== undefined)
+      resolveJobDatasets(job, context)
+        .filter(({ content }) => getPrimaryFile(content) !== undefined)
         .map(({ record, content }) => [paths.inputPath(record.id), content?.size ?? 0]),
     );
     return sizes.get(path);
@@ -53,9 +53,9 @@ export function inputFacts(
 }
 
 /** Adds read access to `written`: config and temporary files, which exist only in memory during rendering. */
-export function withWritten(files: FileFacts, written: ReadonlyMap<string, string>): FileFacts {
+export function withInMemoryFiles(files: TemplateFileAccess, written: ReadonlyMap<string, string>): TemplateFileAccess {
   const encoded = new Map<string, { text: string; bytes: Buffer }>();
-  const read: FileFacts['read'] = (path, position, length) => {
+  const read: TemplateFileAccess['read'] = (path, position, length) => {
     const text = written.get(path);
     if (text === undefined) return files.read?.(path, position, length);
     if (encoded.get(path)?.text !== text) encoded.set(path, { text, bytes: Buffer.from(text) });
@@ -66,11 +66,11 @@ export function withWritten(files: FileFacts, written: ReadonlyMap<string, strin
 
 /**
  * Detects whether a template reads shell quote characters from a file, since file content is not sanitised. If so, a
- * second rendering with `withoutQuotes` shows whether any reached the command.
+ * second rendering with `maskShellQuotes` shows whether any reached the command.
  */
-export function watchQuotes(files: FileFacts): { facts: FileFacts; sawQuotes(): boolean } {
+export function trackShellQuoteReads(files: TemplateFileAccess): { facts: TemplateFileAccess; sawQuotes(): boolean } {
   let hasQuotes = false;
-  const watched: FileFacts['read'] = (...part) => {
+  const watched: TemplateFileAccess['read'] = (...part) => {
     const bytes = files.read?.(...part);
     hasQuotes ||= bytes?.some((byte) => QUOTES.has(byte)) ?? false;
     return bytes;
@@ -78,12 +78,12 @@ export function watchQuotes(files: FileFacts): { facts: FileFacts; sawQuotes(): 
   return { facts: { ...files, read: watched }, sawQuotes: () => hasQuotes };
 }
 
-export function withoutQuotes(files: FileFacts): FileFacts {
-  const read: FileFacts['read'] = (...part) =>
+export function maskShellQuotes(files: TemplateFileAccess): TemplateFileAccess {
+  const read: TemplateFileAccess['read'] = (...part) =>
     files.read?.(...part)?.map((byte) => (QUOTES.has(byte) ? UNDERSCORE : byte));
   return { ...files, read };
 }
 
-export function quotesIn(text: string): number {
+export function countShellQuotes(text: string): number {
   return Buffer.from(text).filter((byte) => QUOTES.has(byte)).length;
 }

@@ -5,15 +5,15 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
 import { Float } from '../cheetah/values.js';
-import { extensionOf } from '../dataset-facts.js';
+import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { ConfigFile, LoadedParameter, LoadedTool } from '../loaded.js';
-import { leavesOf } from '../outputs/output-source.js';
-import { readReferences } from '../parameters/data-reference.js';
-import { floatOf } from '../parameters/python-number.js';
-import { collectionOf } from '../parameters/scope.js';
-import { type MappedState, mapState } from '../parameters/state-map.js';
+import { getInputCollectionLeaves } from '../outputs/output-source.js';
+import { parseDataReferences } from '../parameters/data-reference.js';
+import { decodeFloatFromJson } from '../parameters/python-number.js';
+import { resolveCollectionReference } from '../parameters/scope.js';
+import { type MappedState, mapToolState } from '../parameters/state-map.js';
 import type { ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
-import { colorText } from './parameter-text.js';
+import { formatColorParameter } from './parameter-text.js';
 
 type InputsFile = Extract<ConfigFile, { kind: 'inputs' }>;
 interface Paths {
@@ -21,7 +21,7 @@ interface Paths {
   metadataPath?(dataset: string, name: string): string | undefined;
 }
 
-export function inputsJson(
+export function renderInputsJson(
   tool: Pick<LoadedTool, 'inputs' | 'rules'>,
   job: ExpandedJob,
   file: InputsFile,
@@ -29,11 +29,13 @@ export function inputsJson(
   paths: Paths,
 ): string {
   const serializer = new ValueSerializer(tool.rules.typedJson, file.dataStyle, context, paths);
-  return pythonJson(mapState<Leaf>(tool.inputs, job.state, (parameter, stored) => serializer.one(parameter, stored)));
+  return stringifyLikePython(
+    mapToolState<Leaf>(tool.inputs, job.state, (parameter, stored) => serializer.one(parameter, stored)),
+  );
 }
 
 /** Converts a non-data parameter value to the typed form used in the `<inputs>` JSON file. */
-export function typedValue(
+export function toTypedParameterValue(
   tool: Pick<LoadedTool, 'rules'>,
   parameter: LoadedParameter,
   stored: JsonValue,
@@ -50,12 +52,12 @@ export function typedValue(
 type Leaf = JsonValue | Float;
 
 /** Serialises a value like Python's `json.dumps`: ASCII only, with spaces after commas and colons. */
-export function pythonJson(value: Leaf | MappedState<Leaf> | MappedState<Leaf>[]): string {
+export function stringifyLikePython(value: Leaf | MappedState<Leaf> | MappedState<Leaf>[]): string {
   if (value instanceof Float) return Number.isFinite(value.value) ? str(value) : infinite(value.value);
-  if (Array.isArray(value)) return `[${value.map(pythonJson).join(', ')}]`;
+  if (Array.isArray(value)) return `[${value.map(stringifyLikePython).join(', ')}]`;
   if (typeof value === 'object' && value !== null) {
     return `{${Object.entries(value)
-      .map(([name, stored]) => `${pythonJson(name)}: ${pythonJson(stored)}`)
+      .map(([name, stored]) => `${stringifyLikePython(name)}: ${stringifyLikePython(stored)}`)
       .join(', ')}}`;
   }
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -90,12 +92,12 @@ class ValueSerializer {
       case 'integer':
         return stored === null || stored === '' ? null : Number(stored);
       case 'float':
-        return stored === null || stored === '' ? null : new Float(floatOf(stored));
+        return stored === null || stored === '' ? null : new Float(decodeFloatFromJson(stored));
       case 'boolean':
         if (stored === null && parameter.optional) return null;
         return stored === true || stored === 'true' || stored === parameter.attributes.truevalue;
       case 'color':
-        return stored === null ? textOf(parameter, stored) : colorText(parameter, String(stored));
+        return stored === null ? textOf(parameter, stored) : formatColorParameter(parameter, String(stored));
       case 'data_column':
         return listOf(stored).map(Number);
       case 'select': {
@@ -110,15 +112,17 @@ class ValueSerializer {
   }
 
   private data(parameter: LoadedParameter, stored: JsonValue): JsonValue {
-    const read = readReferences(stored);
+    const read = parseDataReferences(stored);
     const found = ('references' in read ? read.references : []).flatMap((reference) => {
       if (reference.src === 'hda') {
         const dataset = this.context.dataset(reference.id);
         return dataset ? [this.file(dataset, [reference.elementIdentifier ?? dataset.record.name])] : [];
       }
-      const collection = collectionOf(reference, this.context);
+      const collection = resolveCollectionReference(reference, this.context);
       return collection
-        ? leavesOf(collection.id, this.context).map(({ dataset, identifiers }) => this.file(dataset, identifiers))
+        ? getInputCollectionLeaves(collection.id, this.context).map(({ dataset, identifiers }) =>
+            this.file(dataset, identifiers),
+          )
         : [];
     });
     // As in Galaxy, an unset multiple-dataset parameter is written as `[null]`.
@@ -130,7 +134,7 @@ class ValueSerializer {
   private file(dataset: ToolDataset, identifiers: readonly string[]): JsonValue {
     const path = this.paths.inputPath(dataset.record.id);
     if (this.dataStyle === 'paths') return path;
-    const extension = extensionOf(dataset);
+    const extension = getEffectiveExtension(dataset);
     const staging = `${identifiers.map((one) => stagingName(one, extension)).join('/')}.${extension}`;
     return {
       element_identifier: [...identifiers],

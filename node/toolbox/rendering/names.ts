@@ -2,29 +2,34 @@
 import { dirname } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isBuiltin } from '../cheetah/template.js';
-import { Dict, Float, type Value } from '../cheetah/values.js';
-import { genomeBuildOf } from '../dataset-facts.js';
+import { Dict, Float, type PyValue } from '../cheetah/values.js';
+import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import type { LoadedParameter, LoadedTool } from '../loaded.js';
-import { isObject, readReferences } from '../parameters/data-reference.js';
-import { optionSource } from '../parameters/dynamic-options.js';
-import { floatOf } from '../parameters/python-number.js';
+import { isObject, parseDataReferences } from '../parameters/data-reference.js';
+import { createOptionSource } from '../parameters/dynamic-options.js';
+import { decodeFloatFromJson } from '../parameters/python-number.js';
 import { nameSanitize, noSanitize } from '../parameters/sanitizer.js';
-import { collectionOf, Scope } from '../parameters/scope.js';
-import { chosenInputs } from '../parameters/state-map.js';
+import { ParameterScope, resolveCollectionReference } from '../parameters/scope.js';
+import { getActiveCaseInputs } from '../parameters/state-map.js';
 import type { ExpandedJob, ToolContext, ToolDataset, ToolElement } from '../tool.js';
-import { type CollectionElement, CollectionValue, DatasetsValue, NoCollection } from './collection-value.js';
+import {
+  AbsentCollectionValue,
+  type CollectionElement,
+  CollectionValue,
+  DatasetListValue,
+} from './collection-value.js';
 import { ParameterValue } from './parameter-text.js';
 import {
-  type Accepts,
-  type DatasetFiles,
+  AbsentDatasetValue,
+  type DatasetDetailLookups,
   DatasetValue,
-  NoDataset,
+  type DatatypeMatcher,
   ToolValue,
-  Unconverted,
+  UnavailableConversion,
   UserValue,
 } from './template-values.js';
 
-export interface NamesOptions extends DatasetFiles {
+export interface TemplateVariableOptions extends DatasetDetailLookups {
   /**
    * What is rendered. `command`: sanitised text, datasets as paths. `label`: unsanitised names. `filter`: raw Python
    * values.
@@ -33,25 +38,25 @@ export interface NamesOptions extends DatasetFiles {
   inputPath(dataset: string): string;
 }
 
-export interface NamesDeps {
+export interface TemplateVariableDeps {
   context: ToolContext;
-  accepts: Accepts;
+  accepts: DatatypeMatcher;
 }
 
-export function namesOf(
+export function buildTemplateVariables(
   tool: LoadedTool,
   job: ExpandedJob,
-  deps: NamesDeps,
-  options: NamesOptions,
-): Map<string, Value> {
+  deps: TemplateVariableDeps,
+  options: TemplateVariableOptions,
+): Map<string, PyValue> {
   const builder = new Builder(deps, options);
-  const names = new Map<string, Value>(builder.group(tool.inputs, job.state));
+  const names = new Map<string, PyValue>(builder.group(tool.inputs, job.state));
   // Galaxy evaluates output filters as plain Python, where nested parameters need their full path.
   if (options.purpose !== 'filter') addShortNames(names, tool.inputs, job.state);
-  const [first] = datasetsOf(job, deps.context);
-  const genomeBuild = first ? genomeBuildOf(first) : '?';
+  const [first] = resolveJobDatasets(job, deps.context);
+  const genomeBuild = first ? getEffectiveGenomeBuild(first) : '?';
   names.set('tool', new ToolValue(tool));
-  names.set('on_string', onString(job, deps.context));
+  names.set('on_string', formatInputsForLabel(job, deps.context));
   // If no input has a genome build, a parameter named `dbkey` supplies it, as in data managers that fetch genomes.
   const hasDbkeyParameter = genomeBuild === '?' && tool.inputs.some(({ name }) => name === 'dbkey');
   if (!hasDbkeyParameter) names.set('dbkey', nameSanitize(genomeBuild));
@@ -73,13 +78,13 @@ export function namesOf(
  * Adds the aliases that older wrappers rely on: nested parameters by their last name, and multiple datasets as
  * `input1`, `input2`, … Existing variables are never overwritten.
  */
-function addShortNames(names: Map<string, Value>, inputs: readonly LoadedParameter[], state: JsonObject): void {
-  const add = (name: string, value: Value) => {
+function addShortNames(names: Map<string, PyValue>, inputs: readonly LoadedParameter[], state: JsonObject): void {
+  const add = (name: string, value: PyValue) => {
     if (!names.has(name)) names.set(name, value);
   };
   const visit = (
     parameters: readonly LoadedParameter[],
-    values: ReadonlyMap<string, Value>,
+    values: ReadonlyMap<string, PyValue>,
     stored: JsonObject,
   ): void => {
     const groups: [LoadedParameter, Dict][] = [];
@@ -89,14 +94,14 @@ function addShortNames(names: Map<string, Value>, inputs: readonly LoadedParamet
       // An alias must not hide a Python built-in such as `$min` or `$range`.
       if (!isBuiltin(parameter.name)) add(parameter.name, value);
       if (value instanceof Dict) groups.push([parameter, value]);
-      if (!(value instanceof DatasetsValue)) continue;
+      if (!(value instanceof DatasetListValue)) continue;
       for (const [index, one] of value.iterate().entries()) add(`${parameter.name}${index + 1}`, one);
     }
     for (const [group, value] of groups) {
       const inner = stored[group.name];
       const below = isObject(inner) ? inner : {};
-      const members = group.type === 'conditional' ? chosenInputs(group, below) : (group.inputs ?? []);
-      const within = new Map(members.map(({ name }): [string, Value] => [name, value.get(name) ?? null]));
+      const members = group.type === 'conditional' ? getActiveCaseInputs(group, below) : (group.inputs ?? []);
+      const within = new Map(members.map(({ name }): [string, PyValue] => [name, value.get(name) ?? null]));
       visit(members, within, below);
     }
   };
@@ -114,7 +119,7 @@ function chromosomeLengths(build: string, { tables, ownLengths }: ToolContext): 
 }
 
 /** Lists a job's input datasets in order, without duplicates. */
-export function datasetsOf(job: ExpandedJob, context: ToolContext): ToolDataset[] {
+export function resolveJobDatasets(job: ExpandedJob, context: ToolContext): ToolDataset[] {
   const seen = new Map<string, ToolDataset>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const found =
@@ -125,7 +130,7 @@ export function datasetsOf(job: ExpandedJob, context: ToolContext): ToolDataset[
 }
 
 /** Builds Galaxy's `on_string` for output labels: `data 1`, `data 1 and data 2`, `data 1, data 2, and others`. */
-export function onString(job: ExpandedJob, context: ToolContext): string {
+export function formatInputsForLabel(job: ExpandedJob, context: ToolContext): string {
   const names = new Set<string>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const hid = kind === 'dataset' ? context.dataset(id)?.hid : context.collection(id)?.hid;
@@ -138,16 +143,16 @@ export function onString(job: ExpandedJob, context: ToolContext): string {
 }
 
 class Builder {
-  private readonly scope = new Scope();
+  private readonly scope = new ParameterScope();
 
   constructor(
-    private readonly deps: NamesDeps,
-    private readonly options: NamesOptions,
+    private readonly deps: TemplateVariableDeps,
+    private readonly options: TemplateVariableOptions,
   ) {}
 
-  group(parameters: readonly LoadedParameter[], state: JsonObject): [string, Value][] {
+  group(parameters: readonly LoadedParameter[], state: JsonObject): [string, PyValue][] {
     this.scope.enter(state);
-    const names = parameters.flatMap((parameter): [string, Value][] => {
+    const names = parameters.flatMap((parameter): [string, PyValue][] => {
       const value = this.one(parameter, state[parameter.name] ?? null);
       return [[parameter.name, value], ...this.converted(parameter, value)];
     });
@@ -155,12 +160,15 @@ class Builder {
     return names;
   }
 
-  private one(parameter: LoadedParameter, stored: JsonValue): Value {
+  private one(parameter: LoadedParameter, stored: JsonValue): PyValue {
     switch (parameter.type) {
       case 'conditional': {
         const state = isObject(stored) ? stored : {};
         const current = typeof state.__current_case__ === 'number' ? state.__current_case__ : undefined;
-        return new Dict([...this.group(chosenInputs(parameter, state), state), ['__current_case__', current ?? null]]);
+        return new Dict([
+          ...this.group(getActiveCaseInputs(parameter, state), state),
+          ['__current_case__', current ?? null],
+        ]);
       }
       case 'section':
         return new Dict(this.group(parameter.inputs ?? [], isObject(stored) ? stored : {}));
@@ -179,35 +187,35 @@ class Builder {
     }
   }
 
-  private data(parameter: LoadedParameter, stored: JsonValue): Value {
-    const read = readReferences(stored);
+  private data(parameter: LoadedParameter, stored: JsonValue): PyValue {
+    const read = parseDataReferences(stored);
     const references = 'references' in read ? read.references : [];
     const values = references.flatMap(({ id, elementIdentifier }) => {
       const dataset = this.deps.context.dataset(id);
       return dataset ? [this.dataset(dataset, elementIdentifier)] : [];
     });
     if (parameter.multiple && (values.length > 0 || Array.isArray(stored) || this.options.purpose === 'filter'))
-      return new DatasetsValue(values);
+      return new DatasetListValue(values);
     // In Galaxy, an unset multiple-dataset parameter holds one None; templates compare it with "None" or test each
     // item.
-    if (parameter.multiple) return new DatasetsValue([new NoDataset()]);
-    return values[0] ?? (this.options.purpose === 'filter' ? null : new NoDataset());
+    if (parameter.multiple) return new DatasetListValue([new AbsentDatasetValue()]);
+    return values[0] ?? (this.options.purpose === 'filter' ? null : new AbsentDatasetValue());
   }
 
   /**
    * Builds the variables for `<conversion>` elements: an existing index, or the dataset itself if it has the target
    * datatype.
    */
-  private converted({ conversions = [] }: LoadedParameter, value: Value): [string, Value][] {
+  private converted({ conversions = [] }: LoadedParameter, value: PyValue): [string, PyValue][] {
     return conversions.map(({ name, formats }) => {
-      if (!(value instanceof DatasetValue)) return [name, new NoDataset()];
-      return [name, value.converted(formats) ?? new Unconverted(formats.join(', '))];
+      if (!(value instanceof DatasetValue)) return [name, new AbsentDatasetValue()];
+      return [name, value.converted(formats) ?? new UnavailableConversion(formats.join(', '))];
     });
   }
 
   private plain(parameter: LoadedParameter, stored: JsonValue): ParameterValue {
     const { context } = this.deps;
-    return new ParameterValue(parameter, stored, optionSource(context, this.scope.copy()));
+    return new ParameterValue(parameter, stored, createOptionSource(context, this.scope.copy()));
   }
 
   private dataset(dataset: ToolDataset, identifier: string | undefined): DatasetValue {
@@ -220,11 +228,11 @@ class Builder {
     return this.options.purpose === 'command' ? nameSanitize : noSanitize;
   }
 
-  private collection(stored: JsonValue): Value {
-    const read = readReferences(stored);
+  private collection(stored: JsonValue): PyValue {
+    const read = parseDataReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
-    const collection = reference && collectionOf(reference, this.deps.context);
-    if (!collection) return this.options.purpose === 'filter' ? null : new NoCollection();
+    const collection = reference && resolveCollectionReference(reference, this.deps.context);
+    if (!collection) return this.options.purpose === 'filter' ? null : new AbsentCollectionValue();
     const { name, hid, collectionType: type, sheet } = collection;
     const info = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
     return new CollectionValue(info, this.elements(collection.tree ?? collection.elements, hid), this.clean);
@@ -241,8 +249,8 @@ class Builder {
 }
 
 /** Returns a parameter's raw value for output filters. It needs no sanitising, because no shell reads it. */
-function bare(parameter: LoadedParameter, stored: JsonValue): Value {
+function bare(parameter: LoadedParameter, stored: JsonValue): PyValue {
   if (Array.isArray(stored)) return stored.map((item) => String(item ?? ''));
   if (stored === null || typeof stored === 'object') return null;
-  return parameter.type === 'float' ? new Float(floatOf(stored)) : stored;
+  return parameter.type === 'float' ? new Float(decodeFloatFromJson(stored)) : stored;
 }

@@ -1,5 +1,5 @@
 /** The template value of an output collection: `$pair.forward`, `$pair['forward']`, `for $key in $pair.keys()`. */
-import { Callable, TemplateObject, type Value } from '../cheetah/values.js';
+import { Callable, type PyValue, TemplateObject } from '../cheetah/values.js';
 import { nameSanitize } from '../parameters/sanitizer.js';
 import type { OutputValue } from './template-values.js';
 
@@ -23,16 +23,16 @@ export class OutputCollectionValue extends TemplateObject {
     return true;
   }
 
-  override iterate(): Value[] {
+  override iterate(): PyValue[] {
     return [...this.elements.values()];
   }
 
-  override item(key: Value): Value | undefined {
+  override item(key: PyValue): PyValue | undefined {
     if (typeof key === 'string') return this.elements.get(key);
     return typeof key === 'number' ? [...this.elements.values()].at(key) : undefined;
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     const element = this.elements.get(name);
     if (element) return element;
     switch (name) {

@@ -4,27 +4,33 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { attributeError } from '../cheetah/errors.js';
-import { methodOf } from '../cheetah/methods.js';
+import { getBoundMethod } from '../cheetah/methods.js';
 import { STRING_METHODS } from '../cheetah/string-methods.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Float, numeric, plain, TemplateObject, Tuple, type Value } from '../cheetah/values.js';
+import { Callable, Float, type PyValue, TemplateObject, Tuple, toJsNumber, toPlainValue } from '../cheetah/values.js';
 import { toolErrors } from '../errors.js';
 import type { LoadedParameter } from '../loaded.js';
-import { allRowsOf, choicesOf, type OptionSource, type Rows, rowsOf } from '../parameters/dynamic-options.js';
-import { flatTree } from '../parameters/parameter-value.js';
-import { floatOf } from '../parameters/python-number.js';
+import {
+  type DynamicOptionRows,
+  getDynamicOptionRows,
+  getSelectChoices,
+  getUnfilteredOptionRows,
+  type OptionSource,
+} from '../parameters/dynamic-options.js';
+import { flattenOptionTree } from '../parameters/parameter-value.js';
+import { decodeFloatFromJson } from '../parameters/python-number.js';
 import type { Sanitize } from '../parameters/sanitizer.js';
 import type { ToolOptionNode } from '../tool.js';
-import { flag } from '../wrapper/wrapper-xml.js';
-import { jsonValue } from './template-values.js';
+import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
+import { jsonToPyValue } from './template-values.js';
 
 const TEXT_TYPES: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl']);
 const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'data_column', 'drill_down', 'group_tag', 'genomebuild']);
 
 /** Formats a colour as `#rrggbb`, which needs no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */
-export function colorText({ attributes, sanitize }: LoadedParameter, stored: string): string {
+export function formatColorParameter({ attributes, sanitize }: LoadedParameter, stored: string): string {
   if (!/^#[0-9a-fA-F]{6}$/.test(stored)) return sanitize(stored);
-  if (!flag(attributes.rgb, false)) return stored;
+  if (!parseXmlBoolean(attributes.rgb, false)) return stored;
   return `(${[1, 3, 5].map((at) => Number.parseInt(stored.slice(at, at + 2), 16)).join(', ')})`;
 }
 
@@ -49,9 +55,9 @@ export class ParameterValue extends TemplateObject {
       case 'integer':
         return stored === null ? '' : String(stored);
       case 'float':
-        return stored === null ? '' : str(new Float(floatOf(stored)));
+        return stored === null ? '' : str(new Float(decodeFloatFromJson(stored)));
       case 'color':
-        return stored === null ? '' : colorText(parameter, String(stored));
+        return stored === null ? '' : formatColorParameter(parameter, String(stored));
       case 'select':
       case 'data_column':
       case 'drill_down':
@@ -87,14 +93,14 @@ export class ParameterValue extends TemplateObject {
     return this.stored !== null && this.stored !== '' && this.stored !== false && this.stored !== 0;
   }
 
-  override plain(other?: Value): Value {
+  override plain(other?: PyValue): PyValue {
     const { parameter, stored } = this;
     if (parameter.type === 'boolean') {
       if (typeof other !== 'string') return stored === true;
       const { truevalue = 'true', falsevalue = 'false' } = parameter.attributes;
       if (other === truevalue || other === falsevalue) return this.text();
       // Parse any other string as a Galaxy boolean: "true", "yes", "on" and "1" are true.
-      if ((stored === true) === flag(other, false)) return other;
+      if ((stored === true) === parseXmlBoolean(other, false)) return other;
       return other === '' ? 'False' : '';
     }
     // An empty selection prints as None, but also compares equal to the empty string.
@@ -103,10 +109,10 @@ export class ParameterValue extends TemplateObject {
     if (Array.isArray(stored)) return this.texts();
     if (stored === null) return other === undefined ? this.text() : null;
     if (parameter.type === 'integer') return Number(stored);
-    if (parameter.type === 'float') return new Float(floatOf(stored));
+    if (parameter.type === 'float') return new Float(decodeFloatFromJson(stored));
     // Numeric text acts as a number when the other operand is one, as in Galaxy.
     const text = this.text();
-    if (other !== undefined && numeric(plain(other)) !== undefined && /^[+-]?\d+(?:\.\d+)?$/.test(text)) {
+    if (other !== undefined && toJsNumber(toPlainValue(other)) !== undefined && /^[+-]?\d+(?:\.\d+)?$/.test(text)) {
       return text.includes('.') ? new Float(Number(text)) : Number(text);
     }
     return text;
@@ -116,23 +122,27 @@ export class ParameterValue extends TemplateObject {
     return this.stored === null || (Array.isArray(this.stored) && this.stored.length === 0);
   }
 
-  override iterate(): Value[] | undefined {
+  override iterate(): PyValue[] | undefined {
     if (Array.isArray(this.stored)) return this.values().map((value) => this.one(value));
     return this.parameter.multiple ? [] : undefined;
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     const { parameter, stored } = this;
     switch (name) {
       case 'value':
         if (Array.isArray(stored)) return this.values().map((value) => this.one(value));
         if (typeof stored === 'string' && parameter.type !== 'float') {
-          return parameter.type === 'color' ? colorText(parameter, stored) : parameter.sanitize(stored);
+          return parameter.type === 'color' ? formatColorParameter(parameter, stored) : parameter.sanitize(stored);
         }
-        return parameter.type === 'float' && stored !== null ? new Float(floatOf(stored)) : jsonValue(stored);
+        return parameter.type === 'float' && stored !== null
+          ? new Float(decodeFloatFromJson(stored))
+          : jsonToPyValue(stored);
       case 'unsanitized':
         // The wrapper explicitly requests the raw user input, and is responsible for using it safely.
-        return parameter.type === 'float' && stored !== null ? new Float(floatOf(stored)) : jsonValue(stored);
+        return parameter.type === 'float' && stored !== null
+          ? new Float(decodeFloatFromJson(stored))
+          : jsonToPyValue(stored);
       case 'fields':
         return parameter.dynamic ? new FieldsValue(parameter, this.rawValues(), this.source) : undefined;
       case 'value_label':
@@ -148,11 +158,11 @@ export class ParameterValue extends TemplateObject {
    * Returns a string method that runs on the raw input, as in Galaxy (so that it can split at newlines), and sanitises
    * its result.
    */
-  private method(name: string, stored: string): Value | undefined {
+  private method(name: string, stored: string): PyValue | undefined {
     const { sanitize } = this.parameter;
     if (!STRING_METHODS.has(name) || sanitize(stored) === stored) return undefined;
     return new Callable(name, (args, meter) => {
-      const method = methodOf(stored, name, meter);
+      const method = getBoundMethod(stored, name, meter);
       if (!method) throw attributeError(`'str' object has no attribute '${name}'`);
       return sanitizeResult(method.call(args, meter), sanitize);
     });
@@ -166,7 +176,9 @@ export class ParameterValue extends TemplateObject {
   private labels(): string {
     const { parameter } = this;
     const options =
-      parameter.type === 'drill_down' ? flatTree(parameter.tree ?? []) : choicesOf(parameter, this.source).options;
+      parameter.type === 'drill_down'
+        ? flattenOptionTree(parameter.tree ?? [])
+        : getSelectChoices(parameter, this.source).options;
     return this.rawValues()
       .map((value) => parameter.sanitize(options.find((option) => option.value === value)?.label ?? value))
       .join(',');
@@ -174,7 +186,7 @@ export class ParameterValue extends TemplateObject {
 }
 
 /** Sanitises the result of a string method: a string, or a list or tuple of strings. */
-function sanitizeResult(value: Value, sanitize: Sanitize): Value {
+function sanitizeResult(value: PyValue, sanitize: Sanitize): PyValue {
   if (typeof value === 'string') return sanitize(value);
   if (Array.isArray(value)) return value.map((one) => sanitizeResult(one, sanitize));
   return value instanceof Tuple ? new Tuple(value.items.map((one) => sanitizeResult(one, sanitize))) : value;
@@ -213,15 +225,16 @@ class FieldsValue extends TemplateObject {
   override truth(): boolean {
     return this.values.length > 0;
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     const { dynamic } = this.parameter;
     if (!dynamic) return undefined;
-    const { rows, columns } = rowsOf(dynamic, this.source);
+    const { rows, columns } = getDynamicOptionRows(dynamic, this.source);
     const place = columns.place(name);
     if (place === undefined) return undefined;
-    const lineOf = (value: string, among: Rows['rows']) => among.find((row) => row[columns.value] === value);
+    const lineOf = (value: string, among: DynamicOptionRows['rows']) =>
+      among.find((row) => row[columns.value] === value);
     const allFound = this.values.every((value) => lineOf(value, rows) !== undefined);
-    const among = allFound ? rows : allRowsOf(dynamic, this.source);
+    const among = allFound ? rows : getUnfilteredOptionRows(dynamic, this.source);
     const isOfWrapper = (value: string) =>
       dynamic.addedValues?.includes(value) || this.parameter.options?.some((option) => option.value === value);
     const key = this.values.find((value) => value !== '' && !lineOf(value, among) && !isOfWrapper(value));

@@ -1,21 +1,21 @@
 /** Read-only stubs of the Galaxy server objects that templates commonly use. They expose no node internals. */
 import { keyError } from '../cheetah/exceptions.js';
-import { define } from '../cheetah/functions.js';
+import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { PyObject, type Value } from '../cheetah/values.js';
+import { PyObject, type PyValue } from '../cheetah/values.js';
 import { nameSanitize } from '../parameters/sanitizer.js';
 import type { ToolContext } from '../tool.js';
-import { type DatasetFiles, UserValue } from './template-values.js';
+import { type DatasetDetailLookups, UserValue } from './template-values.js';
 
 class FixedObject extends PyObject {
   constructor(
     readonly typeName: string,
-    private readonly members: Record<string, Value>,
+    private readonly members: Record<string, PyValue>,
   ) {
     super();
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     return Object.hasOwn(this.members, name) ? this.members[name] : undefined;
   }
 }
@@ -29,10 +29,10 @@ class DataTablesValue extends PyObject {
 
   attribute(): undefined {}
 
-  override item(name: Value): Value {
+  override item(name: PyValue): PyValue {
     const table = this.tables?.table(str(name));
     if (!table) throw keyError(name);
-    const fields = define('get_fields', '', (_, meter) => {
+    const fields = defineBuiltin('get_fields', '', (_, meter) => {
       meter.size(table.rows.length, table.columns.size);
       return table.rows.map((row) => [...row]);
     });
@@ -41,9 +41,11 @@ class DataTablesValue extends PyObject {
 }
 
 /** Creates the `$__app__` stub. `encode_id` returns ids unchanged, and the URL is empty, like `$__galaxy_url__`. */
-export function applicationValue({ tables }: ToolContext): Value {
+export function createGalaxyAppStub({ tables }: ToolContext): PyValue {
   return new FixedObject('app', {
-    security: new FixedObject('security', { encode_id: define('encode_id', 'obj_id', ([id = null]) => str(id)) }),
+    security: new FixedObject('security', {
+      encode_id: defineBuiltin('encode_id', 'obj_id', ([id = null]) => str(id)),
+    }),
     config: new FixedObject('config', { galaxy_infrastructure_url: '', output_size_limit: 0 }),
     tool_data_tables: new DataTablesValue(tables),
   });
@@ -53,7 +55,7 @@ export function applicationValue({ tables }: ToolContext): Value {
  * Provides a dataset's `history` and `creating_job`, which JBrowse records. Details that the job's owner cannot see are
  * empty.
  */
-export function originValues(context: ToolContext): NonNullable<DatasetFiles['origin']> {
+export function createDatasetOriginLookup(context: ToolContext): NonNullable<DatasetDetailLookups['origin']> {
   return ({ record }, name) => {
     const { historyName = '', tool = '', toolVersion = '' } = context.origin?.(record) ?? {};
     if (name === 'creating_job') {
@@ -63,7 +65,7 @@ export function originValues(context: ToolContext): NonNullable<DatasetFiles['or
     return new FixedObject('History', {
       id: record.history,
       name: nameSanitize(historyName),
-      get_display_name: define('get_display_name', '', () => nameSanitize(historyName)),
+      get_display_name: defineBuiltin('get_display_name', '', () => nameSanitize(historyName)),
       user,
       user_id: user.attribute('id'),
     });

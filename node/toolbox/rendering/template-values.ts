@@ -5,33 +5,33 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { metadataOf } from '../../../protocol/account/records.js';
-import { niceSize } from '../../../protocol/runtime/text/amounts.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
+import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { attributeError } from '../cheetah/errors.js';
-import { define } from '../cheetah/functions.js';
+import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Dict, Float, TemplateObject, Tuple, truth, type Value } from '../cheetah/values.js';
-import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
+import { Callable, Dict, Float, isTruthy, type PyValue, TemplateObject, Tuple } from '../cheetah/values.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { nameSanitize, noSanitize, type Sanitize } from '../parameters/sanitizer.js';
 import type { ToolDataset } from '../tool.js';
 
 /** Whether a dataset of `extension` is one of `formats`. */
-export type Accepts = (formats: readonly string[], extension: string) => boolean;
+export type DatatypeMatcher = (formats: readonly string[], extension: string) => boolean;
 
 /** Lookups for dataset details that are not in its record, such as the path of a BAM index. */
-export interface DatasetFiles {
+export interface DatasetDetailLookups {
   /** Returns the path of a metadata file, or undefined if that metadata is missing or is not a file. */
   metadataPath?(dataset: string, name: string): string | undefined;
   /** Returns a dataset's `history` or `creating_job` attribute. */
-  origin?(dataset: ToolDataset, name: 'history' | 'creating_job'): Value;
+  origin?(dataset: ToolDataset, name: 'history' | 'creating_job'): PyValue;
   edamFormat?: ((extension: string) => string | undefined) | undefined;
 }
 
-export function jsonValue(value: JsonValue): Value {
+export function jsonToPyValue(value: JsonValue): PyValue {
   if (value === null || typeof value === 'boolean' || typeof value === 'string') return value;
   if (typeof value === 'number') return Number.isSafeInteger(value) ? value : new Float(value);
-  if (Array.isArray(value)) return value.map(jsonValue);
-  return new Dict(Object.entries(value).map(([key, item]): [Value, Value] => [key, jsonValue(item)]));
+  if (Array.isArray(value)) return value.map(jsonToPyValue);
+  return new Dict(Object.entries(value).map(([key, item]): [PyValue, PyValue] => [key, jsonToPyValue(item)]));
 }
 
 /** Names of the metadata that are files, which tools need as local paths. */
@@ -56,7 +56,7 @@ class Metadata extends TemplateObject {
   text(): string {
     return '';
   }
-  attribute(name: string): Value {
+  attribute(name: string): PyValue {
     const path = this.file(name);
     if (path !== undefined) return path;
     if (name === 'element_is_set') {
@@ -66,7 +66,7 @@ class Metadata extends TemplateObject {
       });
     }
     if (name === 'items') {
-      return define(name, '', () =>
+      return defineBuiltin(name, '', () =>
         Object.keys(this.values).map((key) => new Tuple([this.clean(key), this.attribute(key)])),
       );
     }
@@ -77,7 +77,7 @@ class Metadata extends TemplateObject {
     if (Array.isArray(value)) return this.clean(value.map((item) => String(item ?? '')).join(','));
     if (typeof value === 'string') return this.clean(value);
     // As in Galaxy, commands get numeric metadata as strings; filters and labels get the number.
-    return typeof value === 'number' && this.clean !== noSanitize ? String(value) : jsonValue(value);
+    return typeof value === 'number' && this.clean !== noSanitize ? String(value) : jsonToPyValue(value);
   }
 }
 
@@ -89,12 +89,12 @@ export class DatasetValue extends TemplateObject {
     private readonly dataset: ToolDataset,
     private readonly path: string,
     private readonly identifier: string | undefined,
-    private readonly accepts: Accepts,
+    private readonly accepts: DatatypeMatcher,
     private readonly clean: Sanitize = nameSanitize,
-    private readonly files: DatasetFiles = {},
+    private readonly files: DatasetDetailLookups = {},
   ) {
     super();
-    this.extension = extensionOf(dataset);
+    this.extension = getEffectiveExtension(dataset);
   }
 
   text(): string {
@@ -105,8 +105,8 @@ export class DatasetValue extends TemplateObject {
     return new DatasetValue(this.dataset, this.path, this.identifier, this.accepts, noSanitize, this.files);
   }
 
-  private sanitized(text: string): Value {
-    return cleanText(text, this.clean);
+  private sanitized(text: string): PyValue {
+    return toSanitizedValue(text, this.clean);
   }
 
   /** Whether the dataset has the group tag, given in raw or sanitised form. */
@@ -117,14 +117,14 @@ export class DatasetValue extends TemplateObject {
   }
 
   /** Returns the dataset or its index if either is in one of `formats`. Undefined if a conversion would be needed. */
-  converted(formats: readonly string[]): Value | undefined {
+  converted(formats: readonly string[]): PyValue | undefined {
     if (this.accepts(formats, this.extension)) return this;
     const index = formats.flatMap((format) => INDEXES[format] ?? []);
     const paths = index.map((name) => this.files.metadataPath?.(this.dataset.record.id, name));
     return paths.find((path) => path !== undefined);
   }
 
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     const { record, content, hid } = this.dataset;
     switch (name) {
       case 'unsanitized':
@@ -159,7 +159,7 @@ export class DatasetValue extends TemplateObject {
         return record.id;
       case 'dbkey':
       case 'genome_build':
-        return this.clean(genomeBuildOf(this.dataset));
+        return this.clean(getEffectiveGenomeBuild(this.dataset));
       case 'file_name':
         return this.path;
       case 'files_path':
@@ -167,12 +167,12 @@ export class DatasetValue extends TemplateObject {
         return `${this.path}_files`;
       case 'metadata':
         return new Metadata(
-          { ...metadataOf(content, record), dbkey: genomeBuildOf(this.dataset) },
+          { ...getMergedMetadata(content, record), dbkey: getEffectiveGenomeBuild(this.dataset) },
           this.clean,
           (file) => this.files.metadataPath?.(record.id, file),
         );
       case 'get_metadata':
-        return define(name, '', () => this.attribute('metadata') ?? null);
+        return defineBuiltin(name, '', () => this.attribute('metadata') ?? null);
       case 'history_id':
         return record.history;
       case 'history':
@@ -195,8 +195,8 @@ export class DatasetValue extends TemplateObject {
       case 'has_data':
         return new Callable('has_data', () => (content?.size ?? 0) > 0);
       case 'get_size':
-        return define(name, 'nice_size? calculate_size?', ([nice = false]) =>
-          truth(nice) ? niceSize(content?.size ?? 0) : (content?.size ?? 0),
+        return defineBuiltin(name, 'nice_size? calculate_size?', ([nice = false]) =>
+          isTruthy(nice) ? formatGalaxySize(content?.size ?? 0) : (content?.size ?? 0),
         );
       default:
         return undefined;
@@ -214,7 +214,7 @@ const INDEXES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Placeholder for a `<conversion>` that this node does not perform. It raises an error when used. */
-export class Unconverted extends TemplateObject {
+export class UnavailableConversion extends TemplateObject {
   readonly typeName = 'DatasetFilenameWrapper';
   constructor(private readonly formats: string) {
     super();
@@ -222,7 +222,7 @@ export class Unconverted extends TemplateObject {
   text(): string {
     throw attributeError(`this node cannot convert the dataset to ${this.formats}`);
   }
-  attribute(): Value | undefined {
+  attribute(): PyValue | undefined {
     return this.text();
   }
 }
@@ -242,13 +242,13 @@ class SafeText extends TemplateObject {
   override truth(): boolean {
     return this.clean !== '';
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     return name === 'unsanitized' ? this.written : undefined;
   }
 }
 
 /** Sanitises text for a template. Returns a plain string if nothing changed, otherwise a `SafeText`. */
-export function cleanText(text: string, clean: Sanitize): Value {
+export function toSanitizedValue(text: string, clean: Sanitize): PyValue {
   const harmless = clean(text);
   return harmless === text ? text : new SafeText(harmless, text);
 }
@@ -270,13 +270,13 @@ class DatatypeValue extends TemplateObject {
   text(): string {
     return this.clean(this.extension);
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     if (name === 'edam_format') return this.edamFormat;
     return name === 'file_ext' ? this.text() : undefined;
   }
 }
 
-function isOfType(extension: string, accepts: Accepts): Callable {
+function isOfType(extension: string, accepts: DatatypeMatcher): Callable {
   return new Callable('is_of_type', ({ positional }) =>
     accepts(
       positional.map((one) => str(one)),
@@ -286,7 +286,7 @@ function isOfType(extension: string, accepts: Accepts): Callable {
 }
 
 /** An optional dataset that was not given: false, and `None` as text. */
-export class NoDataset extends TemplateObject {
+export class AbsentDatasetValue extends TemplateObject {
   readonly typeName = 'NoneDataset';
   text(): string {
     return 'None';
@@ -297,7 +297,7 @@ export class NoDataset extends TemplateObject {
   override truth(): boolean {
     return false;
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     switch (name) {
       case 'ext':
       case 'extension':
@@ -329,14 +329,14 @@ export class OutputValue extends TemplateObject {
   constructor(
     private readonly output: { name: string; label: string; extension: string },
     private readonly path: string,
-    private readonly accepts: Accepts,
+    private readonly accepts: DatatypeMatcher,
   ) {
     super();
   }
   text(): string {
     return this.path;
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     switch (name) {
       case 'ext':
       case 'extension':
@@ -410,7 +410,7 @@ export class ToolValue extends TemplateObject {
   text(): string {
     return this.tool.id;
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     return name === 'id' || name === 'name' || name === 'version' ? this.tool[name] : undefined;
   }
 }

@@ -13,18 +13,23 @@ import {
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { delimiter, isAbsolute, join } from 'node:path';
-import { type Lock, takeLock } from '../../../protocol/ops/backup/lock.js';
+import { acquireBackupLock, type BackupLock } from '../../../protocol/ops/backup/lock.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { isAlive, processStart } from '../../../protocol/runtime/data-folder.js';
-import { isDomainError, reasonText } from '../../../protocol/runtime/errors.js';
+import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/data-folder.js';
+import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
 import { syncPath } from '../../../protocol/runtime/folders.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import { inTime } from '../../../protocol/runtime/text/amounts.js';
+import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Tool } from '../tool.js';
-import { environmentName, exactEnvironment, inLowerCase, UNFINISHED } from './conda.js';
+import {
+  findExactEnvironment,
+  getCondaEnvironmentName,
+  lowerCasePackageNames,
+  UNFINISHED_ENV_SUFFIX,
+} from './conda.js';
 import type { Package } from './image-names.js';
-import { isLanguageLibrary, packagesOf, type RequirementResolver } from './requirements.js';
+import { getRequiredPackages, isLanguageLibrary, type RequirementResolver } from './requirements.js';
 
 export interface CondaSettings {
   /** Root folder of the conda installation, which contains `envs`. */
@@ -60,7 +65,7 @@ const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
  * Whether to create a conda environment for a tool. Bundled tools accept any version on PATH, and untrusted tools never
  * trigger an installation.
  */
-export function needsEnvironment(tool: Tool, programs: Pick<RequirementResolver, 'lacks' | 'resolve'>): boolean {
+export function needsCondaEnvironment(tool: Tool, programs: Pick<RequirementResolver, 'lacks' | 'resolve'>): boolean {
   if (tool.confine !== undefined) return false;
   return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
 }
@@ -79,12 +84,14 @@ export class CondaCreator {
   async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<EnvironmentOutcome[]> {
     const outcomes = new Map<string, EnvironmentOutcome>();
     const once = async (packages: Package[], counter: string) => {
-      const name = environmentName(inLowerCase(packages));
+      const name = getCondaEnvironmentName(lowerCasePackageNames(packages));
       const outcome = outcomes.get(name) ?? (await this.environment(name, packages, counter, progress));
       outcomes.set(name, outcome);
       return outcome;
     };
-    const sets = new Map(tools.map(packagesOf).flatMap((all) => (all.length > 0 ? [[environmentName(all), all]] : [])));
+    const sets = new Map(
+      tools.map(getRequiredPackages).flatMap((all) => (all.length > 0 ? [[getCondaEnvironmentName(all), all]] : [])),
+    );
     for (const [index, packages] of [...sets.values()].entries()) {
       const counter = `[${index + 1}/${sets.size}]`;
       const together = await once(packages, counter);
@@ -106,8 +113,10 @@ export class CondaCreator {
     counter: string,
     { signal, say }: Progress,
   ): Promise<EnvironmentOutcome> {
-    const packages = inLowerCase(wanted).map((one) => (one.version ? `${one.name}=${one.version}` : one.name));
-    const isPresent = () => existsSync(this.envs) && exactEnvironment(wanted, new Set(readdirSync(this.envs)));
+    const packages = lowerCasePackageNames(wanted).map((one) =>
+      one.version ? `${one.name}=${one.version}` : one.name,
+    );
+    const isPresent = () => existsSync(this.envs) && findExactEnvironment(wanted, new Set(readdirSync(this.envs)));
     try {
       if (isPresent()) return { name, packages, state: 'present' };
       const invalid = packages.find((one) => !SPECIFICATION.test(one));
@@ -129,7 +138,7 @@ export class CondaCreator {
       return { name, packages, state };
     } catch (error) {
       signal.throwIfAborted();
-      return { name, packages, state: 'failed', error: reasonText(error) };
+      return { name, packages, state: 'failed', error: getErrorMessage(error) };
     }
   }
 
@@ -146,11 +155,11 @@ export class CondaCreator {
   /**
    * Locks the conda folder against other commands and the running node, because all environments share a package cache.
    */
-  private async lock({ signal, say }: Progress): Promise<Lock> {
+  private async lock({ signal, say }: Progress): Promise<BackupLock> {
     mkdirSync(this.envs, { recursive: true, mode: 0o755 });
     for (let tries = 0; ; tries++) {
       try {
-        return await takeLock({ ...this.deps, signal }, this.settings.folder, 'write');
+        return await acquireBackupLock({ ...this.deps, signal }, this.settings.folder, 'write');
       } catch (error) {
         if (!isDomainError(error, 'backup/locked')) throw error;
         if (tries === 0)
@@ -164,16 +173,16 @@ export class CondaCreator {
    * Waits for a conda process that outlived a killed installation. The marker file holds its process id and start time.
    */
   private async waitForOrphan(name: string, { signal, say }: Progress): Promise<void> {
-    const marker = join(this.envs, name + UNFINISHED);
+    const marker = join(this.envs, name + UNFINISHED_ENV_SUFFIX);
     const [, pid, started] = (existsSync(marker) && /^([1-9]\d*) (\d+)$/.exec(readFileSync(marker, 'utf8'))) || [];
-    const isRunning = () => started !== undefined && isAlive({ pid: Number(pid), started });
+    const isRunning = () => started !== undefined && isLockOwnerAlive({ pid: Number(pid), started });
     if (isRunning()) say(`  Waiting for process ${pid}, which an interrupted installation left running.`);
     while (isRunning()) await sleep(this.deps.clock, WAIT_MS, signal);
   }
 
   private async create(program: string, name: string, packages: string[], progress: Progress): Promise<void> {
     const prefix = join(this.envs, name);
-    const marker = prefix + UNFINISHED;
+    const marker = prefix + UNFINISHED_ENV_SUFFIX;
     const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
     const attempt = async (...more: string[]) => {
       await remove();
@@ -216,7 +225,7 @@ export class CondaCreator {
     let waitedMs = 0;
     const tick = () => {
       waitedMs += PROGRESS_MS;
-      say(`  Still working (${inTime(waitedMs)} elapsed).`);
+      say(`  Still working (${formatDuration(waitedMs)} elapsed).`);
       stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
     };
     let stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
@@ -235,7 +244,7 @@ export class CondaCreator {
               : new Error(lines.join(' ').slice(-600) || `${program} exited with ${cause.code ?? cause.signal}.`),
           );
       });
-      if (child.pid !== undefined) writeFileSync(marker, `${child.pid} ${processStart(child.pid)}`);
+      if (child.pid !== undefined) writeFileSync(marker, `${child.pid} ${getProcessStartTime(child.pid)}`);
     }).finally(() => stopTicking());
   }
 }

@@ -6,12 +6,12 @@
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import type { Package } from './image-names.js';
-import { quoted } from './set-up.js';
+import { quoteSetupScriptArgument } from './set-up.js';
 
 /**
  * Returns Galaxy's environment name: `__NAME@VERSION` for one package, or a hash of such names in the wrapper's order.
  */
-export function environmentName(packages: readonly Package[]): string {
+export function getCondaEnvironmentName(packages: readonly Package[]): string {
   const names = packages.map(({ name, version }) => `__${name}@${version ?? '_uv_'}`).join('');
   return packages.length === 1 ? names : `mulled-v1-${createHash('sha256').update(names).digest('hex')}`;
 }
@@ -22,8 +22,8 @@ export function environmentName(packages: readonly Package[]): string {
  */
 export function findEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
   return (
-    exactEnvironment(packages, present) ??
-    exactEnvironment(
+    findExactEnvironment(packages, present) ??
+    findExactEnvironment(
       packages.map(({ name }) => ({ name, version: undefined })),
       present,
     )
@@ -33,14 +33,14 @@ export function findEnvironment(packages: readonly Package[], present: ReadonlyS
 /**
  * Suffix of the marker file next to an incomplete environment. Conda environments cannot be built elsewhere and moved.
  */
-export const UNFINISHED = '.unfinished';
+export const UNFINISHED_ENV_SUFFIX = '.unfinished';
 
-export function exactEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
-  const names = [environmentName(inLowerCase(packages)), environmentName(packages)];
-  return names.find((name) => present.has(name) && !present.has(name + UNFINISHED));
+export function findExactEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
+  const names = [getCondaEnvironmentName(lowerCasePackageNames(packages)), getCondaEnvironmentName(packages)];
+  return names.find((name) => present.has(name) && !present.has(name + UNFINISHED_ENV_SUFFIX));
 }
 
-export function inLowerCase(packages: readonly Package[]): Package[] {
+export function lowerCasePackageNames(packages: readonly Package[]): Package[] {
   return packages.map(({ name, version }) => ({ name: name.toLowerCase(), version }));
 }
 
@@ -48,7 +48,7 @@ export function inLowerCase(packages: readonly Package[]): Package[] {
  * Shell code that activates the conda environment (/usr/local) of a BioContainers image. As in Galaxy, compiler scripts
  * are skipped.
  */
-export const IMAGE_ACTIVATION = `export CONDA_PREFIX=/usr/local
+export const IMAGE_ACTIVATION_SCRIPT = `export CONDA_PREFIX=/usr/local
 for galaxy_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
   case "$galaxy_script" in */activate-*) continue ;; esac
   if [ -f "$galaxy_script" ]; then . "$galaxy_script"; fi
@@ -60,9 +60,9 @@ unset galaxy_script
  * Returns shell code that activates the environments, with the last folder first on PATH. Like conda, it ignores the
  * exit status of package scripts.
  */
-export function activationText(folders: readonly string[]): string {
+export function buildCondaActivationScript(folders: readonly string[]): string {
   const lines = folders.flatMap((folder) => [
-    `export CONDA_PREFIX=${quoted(folder)} CONDA_DEFAULT_ENV=${quoted(basename(folder))}`,
+    `export CONDA_PREFIX=${quoteSetupScriptArgument(folder)} CONDA_DEFAULT_ENV=${quoteSetupScriptArgument(basename(folder))}`,
     '[ -d "$CONDA_PREFIX/conda-meta" ] || { echo "$CONDA_PREFIX is not a conda environment" >&2; return 1; }',
     'export PATH="$CONDA_PREFIX/bin:$PATH"',
     'for galaxy_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do',

@@ -1,16 +1,16 @@
 /** Lists the local images of podman or docker through their common command line, without contacting a registry. */
 import { execFile } from 'node:child_process';
-import { LISTING_MS } from './listing.js';
+import { LISTING_TIMEOUT_MS } from './listing.js';
 
 const OUTPUT_BYTES_MAX = 32 * 2 ** 20;
 
 /** Lists the engine's local images as `REGISTRY/REPOSITORY:TAG`. `environment` must include PATH. */
-export function engineImages(
+export function listEngineImages(
   engine: 'podman' | 'docker',
   environment: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const limits = { maxBuffer: OUTPUT_BYTES_MAX, timeout: LISTING_MS, killSignal: 'SIGKILL' as const, signal };
+  const limits = { maxBuffer: OUTPUT_BYTES_MAX, timeout: LISTING_TIMEOUT_MS, killSignal: 'SIGKILL' as const, signal };
   return new Promise((resolve, reject) => {
     execFile(engine, ['images', '--format={{.Repository}}:{{.Tag}}'], { ...limits, env: environment }, (error, out) =>
       error === null ? resolve(out.split('\n')) : reject(error),

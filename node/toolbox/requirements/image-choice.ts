@@ -7,33 +7,33 @@
  */
 import { join } from 'node:path';
 import {
-  BIOCONTAINERS,
+  BIOCONTAINERS_PREFIX,
   bioContainersName,
+  formatImageQuery,
+  getImageQueryForPackages,
   type ImageNames,
   type Package,
-  wantedImage,
-  wantedText,
 } from './image-names.js';
-import { type Engine, keepsImages, type Pulling } from './requirement-engine.js';
+import { type ContainerEngine, hasImageStore, type ImagePullPolicy } from './requirement-engine.js';
 import type { Container } from './requirement-xml.js';
 
 export interface ImageRules {
-  engine: Engine;
+  engine: ContainerEngine;
   /** Images by package name, for wrappers that specify no image. */
   images: Readonly<Record<string, string>>;
   /** A folder of image files with BioContainers names. */
   folder?: string | undefined;
   /** Which images may be pulled. Default: `named`. */
-  pull?: Pulling | undefined;
+  pull?: ImagePullPolicy | undefined;
 }
 
-export interface ImagesAtHand {
+export interface LocalImages {
   inFolder: ImageNames | undefined;
   /** The BioContainers images in the local store of podman or docker. */
   inEngine: ImageNames | undefined;
 }
 
-export interface ImageNeeds {
+export interface ImageRequirements {
   containers: readonly Container[];
   packages: readonly Package[];
   /** The required packages that were not found on PATH. */
@@ -50,7 +50,7 @@ export interface ChosenImage {
   pull: boolean;
 }
 
-export interface ImageVerdict {
+export interface ImageSelection {
   chosen: ChosenImage | undefined;
   /** Messages that explain why other image sources could not be used. */
   passed: string[];
@@ -58,17 +58,17 @@ export interface ImageVerdict {
 
 const REMOTE = /^[a-z][a-z-]*:\/\//;
 
-export function chooseImage(rules: ImageRules, localImages: ImagesAtHand, needs: ImageNeeds): ImageVerdict {
+export function chooseImage(rules: ImageRules, localImages: LocalImages, needs: ImageRequirements): ImageSelection {
   const { engine, pull = 'named' } = rules;
   const passed: string[] = [];
   const named = [
-    { from: 'wrapper' as const, image: imageFor(engine, needs.containers) },
-    { from: 'images' as const, image: onlyImage(needs.lacking, rules.images) },
+    { from: 'wrapper' as const, image: getImageForEngine(engine, needs.containers) },
+    { from: 'images' as const, image: findCommonImage(needs.lacking, rules.images) },
   ];
   for (const { from, image } of named) {
     if (image === undefined) continue;
     const chosen = { image, from, pull: pull !== 'never' && !needs.isConfined };
-    if (keepsImages(engine)) return { chosen, passed };
+    if (hasImageStore(engine)) return { chosen, passed };
     const name = bioContainersName(image);
     if (name !== undefined && rules.folder !== undefined && localImages.inFolder?.has(name)) {
       return { chosen: { image: join(rules.folder, name), from: 'folder', pull: false }, passed };
@@ -79,50 +79,50 @@ export function chooseImage(rules: ImageRules, localImages: ImagesAtHand, needs:
     passed.push(`${image} would have to be pulled, but tools.container is set to pull: never.`);
   }
   if (needs.packages.length === 0) return { chosen: undefined, passed };
-  const found = imageOfPackages(rules, localImages, needs);
+  const found = findImageForPackages(rules, localImages, needs);
   return { chosen: found.chosen, passed: [...passed, ...found.passed] };
 }
 
 /** Finds the BioContainers image that contains all of a tool's packages. */
-export function imageOfPackages(
+export function findImageForPackages(
   { engine, folder, pull }: ImageRules,
-  { inFolder, inEngine }: ImagesAtHand,
-  { packages, isConfined }: Pick<ImageNeeds, 'packages' | 'isConfined'>,
-): ImageVerdict {
-  const wanted = wantedImage(packages);
+  { inFolder, inEngine }: LocalImages,
+  { packages, isConfined }: Pick<ImageRequirements, 'packages' | 'isConfined'>,
+): ImageSelection {
+  const wanted = getImageQueryForPackages(packages);
   const listed = inFolder?.best(wanted);
   const none = (reason: string) => ({ chosen: undefined, passed: [reason] });
   const one = (image: string, from: ImageSource) => ({
     chosen: { image, from, pull: from === 'registry' },
     passed: [],
   });
-  if (!keepsImages(engine)) {
+  if (!hasImageStore(engine)) {
     if (folder === undefined)
-      return none(`No image folder is set in tools.container, so ${wantedText(wanted)} cannot be looked up.`);
-    if (listed === undefined) return none(`${folder} has no image ${wantedText(wanted)}.`);
+      return none(`No image folder is set in tools.container, so ${formatImageQuery(wanted)} cannot be looked up.`);
+    if (listed === undefined) return none(`${folder} has no image ${formatImageQuery(wanted)}.`);
     return one(join(folder, listed), 'folder');
   }
   const local = inEngine?.best(wanted);
-  if (local !== undefined) return one(`${BIOCONTAINERS}${local}`, 'engine');
-  const absent = `${engine} has no image ${BIOCONTAINERS}${listed ?? wantedText(wanted)}`;
+  if (local !== undefined) return one(`${BIOCONTAINERS_PREFIX}${local}`, 'engine');
+  const absent = `${engine} has no image ${BIOCONTAINERS_PREFIX}${listed ?? formatImageQuery(wanted)}`;
   if (isConfined) return none(`${absent}, and images are never pulled for sandboxed tools.`);
   if (pull !== 'all') return none(`${absent}: download it with "${engine} pull", or set pull: all in tools.container.`);
-  if (listed !== undefined) return one(`${BIOCONTAINERS}${listed}`, 'registry');
+  if (listed !== undefined) return one(`${BIOCONTAINERS_PREFIX}${listed}`, 'registry');
   return none(
     `${absent}, and its build tag is unknown: download it with "${engine} pull", or set a folder that lists it in tools.container.`,
   );
 }
 
 /** Returns the wrapper's container image that the given engine can run. */
-export function imageFor(engine: Engine, containers: readonly Container[]): string | undefined {
+export function getImageForEngine(engine: ContainerEngine, containers: readonly Container[]): string | undefined {
   const docker = containers.find(({ type }) => type === 'docker')?.image.replace(/^docker:\/\//, '');
-  if (keepsImages(engine)) return docker;
+  if (hasImageStore(engine)) return docker;
   const own = containers.find(({ type }) => type === 'singularity')?.image;
   return own ?? (docker === undefined ? undefined : `docker://${docker}`);
 }
 
 /** Returns the configured image if all the packages map to the same one, since a job runs in a single image. */
-export function onlyImage(packages: readonly Package[], images: ImageRules['images']): string | undefined {
+export function findCommonImage(packages: readonly Package[], images: ImageRules['images']): string | undefined {
   const named = new Set(packages.map(({ name }) => (Object.hasOwn(images, name) ? images[name] : undefined)));
   const [only] = named;
   return named.size === 1 ? only : undefined;

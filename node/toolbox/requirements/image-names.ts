@@ -5,14 +5,14 @@
  */
 import { createHash } from 'node:crypto';
 
-export const BIOCONTAINERS = 'quay.io/biocontainers/';
+export const BIOCONTAINERS_PREFIX = 'quay.io/biocontainers/';
 
 export interface Package {
   name: string;
   version: string | undefined;
 }
 
-export interface WantedImage {
+export interface ImageQuery {
   repository: string;
   /** The required version. Undefined accepts any. */
   version: string | undefined;
@@ -25,7 +25,7 @@ const MULLED = 'mulled-v2-';
 const natural = new Intl.Collator('en', { numeric: true });
 
 /** Computes the BioContainers repository and version for a non-empty list of packages. */
-export function wantedImage(packages: readonly Package[]): WantedImage {
+export function getImageQueryForPackages(packages: readonly Package[]): ImageQuery {
   const sorted = packages
     .map(({ name, version }) => ({ name: name.toLowerCase(), version }))
     .sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
@@ -39,7 +39,7 @@ export function wantedImage(packages: readonly Package[]): WantedImage {
 }
 
 /** Formats an image name without its build, for messages. */
-export function wantedText({ repository, version }: WantedImage): string {
+export function formatImageQuery({ repository, version }: ImageQuery): string {
   return version === undefined ? repository : `${repository}:${version}`;
 }
 
@@ -48,7 +48,7 @@ export function wantedText({ repository, version }: WantedImage): string {
  */
 export function bioContainersName(image: string): string | undefined {
   const plain = image.replace(/^(docker|https):\/\//, '');
-  const place = [BIOCONTAINERS, 'depot.galaxyproject.org/singularity/'].find((one) => plain.startsWith(one));
+  const place = [BIOCONTAINERS_PREFIX, 'depot.galaxyproject.org/singularity/'].find((one) => plain.startsWith(one));
   return place === undefined ? undefined : plain.slice(place.length);
 }
 
@@ -73,7 +73,7 @@ export class ImageNames {
   /**
    * Returns the image with the highest build of the requested version, or of the highest version if none is requested.
    */
-  best({ repository, version }: WantedImage): string | undefined {
+  best({ repository, version }: ImageQuery): string | undefined {
     let best: Tag | undefined;
     for (const text of this.tags.get(repository) ?? []) {
       if (version !== undefined && !text.startsWith(version)) continue;

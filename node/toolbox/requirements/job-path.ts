@@ -3,6 +3,6 @@
  */
 const DEFAULT_PATH = '/usr/local/bin:/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin';
 
-export function jobPath(given: string | undefined = process.env.PATH): string {
+export function getJobSearchPath(given: string | undefined = process.env.PATH): string {
   return given ?? DEFAULT_PATH;
 }

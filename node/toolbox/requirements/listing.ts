@@ -4,9 +4,9 @@
  */
 
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { reasonText } from '../../../protocol/runtime/errors.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
 
 export interface ListingSource<T> {
   /** Description of the source for messages: a folder path, or an engine's images. */
@@ -20,9 +20,9 @@ export interface ListingSource<T> {
 }
 
 /** Timeout for one listing. It is long, because a cold CVMFS must first download the folder's catalogue. */
-export const LISTING_MS = 60_000;
+export const LISTING_TIMEOUT_MS = 60_000;
 
-export class Listing<T> {
+export class CachedListing<T> {
   value: T | undefined;
   /** The error message of the last refresh, if it failed. */
   problem: string | undefined;
@@ -44,7 +44,7 @@ export class Listing<T> {
     });
     const { inProgress } = this;
     try {
-      await within(this.deps.clock, LISTING_MS, signal, (limit) => orAborted(inProgress, limit));
+      await within(this.deps.clock, LISTING_TIMEOUT_MS, signal, (limit) => raceWithAbortSignal(inProgress, limit));
     } catch (error) {
       if (!signal.aborted) this.failed(error);
     }
@@ -67,7 +67,7 @@ export class Listing<T> {
 
   private failed(error: unknown): void {
     const { what } = this.source;
-    const reason = reasonText(error).trim().split('\n').at(-1)?.slice(0, 500);
+    const reason = getErrorMessage(error).trim().split('\n').at(-1)?.slice(0, 500);
     if (this.problem === undefined) {
       this.deps.log.warn(
         { what, reason },

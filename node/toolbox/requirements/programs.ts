@@ -4,19 +4,19 @@
  */
 import { resolve } from 'node:path';
 import { TOOL_FOLDERS } from '../tool-folders.js';
-import { ProgramStock, type StockDeps } from './program-stock.js';
 import { engineEnvironment } from './requirement-engine.js';
-import { type ContainerChoice, RequirementResolver } from './requirements.js';
+import { RequirementResolver, type ToolContainerConfig } from './requirements.js';
+import { SoftwareInventory, type SoftwareInventoryDeps } from './software-inventory.js';
 
-export interface ProgramOptions {
+export interface ToolDependencyOptions {
   'tools.environment': string | null;
-  'tools.container': ContainerChoice | null;
+  'tools.container': ToolContainerConfig | null;
   'tools.conda'?: string | null;
   'tools.dataManagerFolder'?: string | null;
   'interactive.enabled'?: boolean;
 }
 
-export function condaFolder(options: Pick<ProgramOptions, 'tools.conda'>, dataFolder: string): string {
+export function condaFolder(options: Pick<ToolDependencyOptions, 'tools.conda'>, dataFolder: string): string {
   return options['tools.conda'] ?? resolve(dataFolder, TOOL_FOLDERS.conda);
 }
 
@@ -24,15 +24,15 @@ export function condaFolder(options: Pick<ProgramOptions, 'tools.conda'>, dataFo
  * Creates a resolver and its inventory (`stock`), which is empty until `start` or `look` is called. `path` is the jobs'
  * PATH.
  */
-export function createPrograms(
-  deps: StockDeps,
-  options: ProgramOptions,
+export function createRequirementResolver(
+  deps: SoftwareInventoryDeps,
+  options: ToolDependencyOptions,
   {
     path,
     environment,
     dataFolder,
   }: { path: string; dataFolder?: string | undefined; environment: Readonly<Record<string, string | undefined>> },
-): { programs: RequirementResolver; stock: ProgramStock } {
+): { programs: RequirementResolver; stock: SoftwareInventory } {
   const settings = {
     path,
     environment: options['tools.environment'],
@@ -46,6 +46,6 @@ export function createPrograms(
     interactive: options['interactive.enabled'] ?? false,
     engineEnvironment: engineEnvironment(environment),
   };
-  const stock = new ProgramStock(deps, settings);
+  const stock = new SoftwareInventory(deps, settings);
   return { programs: new RequirementResolver({ clock: deps.clock, stock }, settings), stock };
 }

@@ -1,17 +1,17 @@
 /** The supported container engines, and the environment variables that are passed to them. */
 
-export const ENGINES = ['podman', 'docker', 'apptainer', 'singularity'] as const;
-export type Engine = (typeof ENGINES)[number];
+export const CONTAINER_ENGINES = ['podman', 'docker', 'apptainer', 'singularity'] as const;
+export type ContainerEngine = (typeof CONTAINER_ENGINES)[number];
 
 /**
  * Which images may be pulled: none, those named by a wrapper or the configuration, or also those inferred from
  * packages.
  */
-export const PULLING = ['never', 'named', 'all'] as const;
-export type Pulling = (typeof PULLING)[number];
+export const IMAGE_PULL_POLICIES = ['never', 'named', 'all'] as const;
+export type ImagePullPolicy = (typeof IMAGE_PULL_POLICIES)[number];
 
 /** Whether the engine has a local image store and can be told not to pull. The other engines run image files. */
-export function keepsImages(engine: Engine): engine is 'podman' | 'docker' {
+export function hasImageStore(engine: ContainerEngine): engine is 'podman' | 'docker' {
   return engine === 'podman' || engine === 'docker';
 }
 

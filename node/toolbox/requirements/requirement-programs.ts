@@ -85,7 +85,7 @@ export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
 );
 
 /** Maps library name patterns to their language's interpreter, which is checked because libraries are not on PATH. */
-export const LIBRARIES: ReadonlyMap<RegExp, readonly string[]> = new Map([
+export const LIBRARY_INTERPRETERS: ReadonlyMap<RegExp, readonly string[]> = new Map([
   [/^(r|bioconductor)-/, ['Rscript']],
   [/^perl-/, ['perl']],
   [/^python-/, ['python3|python']],
@@ -106,7 +106,8 @@ export const SYSTEM_LIBRARIES: ReadonlySet<string> = new Set(
   ).split(' '),
 );
 /** Recognises library and font packages by name: `libpng`, `xorg-libx11`, `font-ttf-inconsolata`, `mscorefonts`. */
-export const LIBRARY_NAMES = /^(?:lib(?!reoffice|stree)|xorg-|font-|fonts-)|fonts$|-(?:devel|dev|headers|static)$/;
+export const LIBRARY_NAME_PATTERN =
+  /^(?:lib(?!reoffice|stree)|xorg-|font-|fonts-)|fonts$|-(?:devel|dev|headers|static)$/;
 
 /** Python packages that do not install a program of the same name. */
 export const PYTHON_LIBRARIES: ReadonlySet<string> = new Set(

@@ -1,9 +1,9 @@
 /**
  * Parses a wrapper's `<requirements>`: packages and containers. `<resource>` is ignored; operators configure resources.
  */
-import { unsupported } from '../errors.js';
-import type { Note } from '../problem.js';
-import { elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { unsupportedFeatureError } from '../errors.js';
+import type { WrapperWarning } from '../problem.js';
+import { childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 export interface Requirement {
   name: string;
@@ -36,10 +36,10 @@ const RESOURCES = new Set([
 /** The recognised requirement types, including legacy ones that name a program or module. */
 const KNOWN_TYPES = new Set(['package', 'binary', 'python-module', 'set_environment', 'fabfile']);
 
-export function parseRequirements(parent: XmlElement | undefined, notes: Note[]): Requirement[] {
+export function parseRequirements(parent: XmlElement | undefined, notes: WrapperWarning[]): Requirement[] {
   const requirements: Requirement[] = [];
-  for (const child of elements(parent)) {
-    const text = textOf(child).trim();
+  for (const child of childElements(parent)) {
+    const text = elementText(child).trim();
     switch (child.name) {
       case 'requirement': {
         const { type = 'package', version } = child.attributes;
@@ -68,7 +68,7 @@ export function parseRequirements(parent: XmlElement | undefined, notes: Note[])
         break;
       }
       case 'credentials':
-        if (!flag(child.attributes.optional, false)) throw unsupported('<credentials>', child);
+        if (!parseXmlBoolean(child.attributes.optional, false)) throw unsupportedFeatureError('<credentials>', child);
         notes.push(note(child, 'the optional <credentials> are ignored: this node does not store secrets for tools'));
         break;
       default:
@@ -78,6 +78,6 @@ export function parseRequirements(parent: XmlElement | undefined, notes: Note[])
   return requirements;
 }
 
-function note({ file, line }: XmlElement, message: string): Note {
+function note({ file, line }: XmlElement, message: string): WrapperWarning {
   return { file, line, message };
 }

@@ -15,42 +15,42 @@ import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { toolErrors } from '../errors.js';
 import type { ResolvedPackage, Tool } from '../tool.js';
-import { lineageOf } from '../tool-address.js';
+import { stripToolIdVersion } from '../tool-address.js';
 import {
-  activationText,
-  environmentName,
-  exactEnvironment,
+  buildCondaActivationScript,
   findEnvironment,
-  IMAGE_ACTIVATION,
-  inLowerCase,
+  findExactEnvironment,
+  getCondaEnvironmentName,
+  IMAGE_ACTIVATION_SCRIPT,
+  lowerCasePackageNames,
 } from './conda.js';
 import {
   type ChosenImage,
   chooseImage,
+  findCommonImage,
+  findImageForPackages,
+  getImageForEngine,
   type ImageRules,
+  type ImageSelection,
   type ImageSource,
-  type ImagesAtHand,
-  type ImageVerdict,
-  imageFor,
-  imageOfPackages,
-  onlyImage,
+  type LocalImages,
 } from './image-choice.js';
-import { BIOCONTAINERS, type Package } from './image-names.js';
-import { ENTER_PROGRAM, whyNotInteractive } from './interactive-needs.js';
-import type { Engine } from './requirement-engine.js';
+import { BIOCONTAINERS_PREFIX, type Package } from './image-names.js';
+import { checkInteractivePrerequisites, NSENTER_PROGRAM } from './interactive-needs.js';
+import type { ContainerEngine } from './requirement-engine.js';
 import {
-  LIBRARIES,
-  LIBRARY_NAMES,
+  LIBRARY_INTERPRETERS,
+  LIBRARY_NAME_PATTERN,
   PACKAGE_PROGRAMS,
   PYTHON_LIBRARIES,
   SYSTEM_LIBRARIES,
 } from './requirement-programs.js';
 import type { Container, Requirement } from './requirement-xml.js';
-import { setUpText } from './set-up.js';
+import { buildPackageSetupScript } from './set-up.js';
 
-export { imageFor, setUpText };
+export { buildPackageSetupScript, getImageForEngine };
 
-export interface ContainerChoice extends ImageRules {
+export interface ToolContainerConfig extends ImageRules {
   /** Folders that every container may read: reference data. */
   readable: readonly string[];
   /** Whether containers have network access. */
@@ -68,7 +68,7 @@ export interface RequirementOptions {
   path: string;
   /** A shell command template with `{name}` and `{version}`, run once for each package that is not on PATH. */
   environment: string | null;
-  container: ContainerChoice | null;
+  container: ToolContainerConfig | null;
   /** Root folder of a conda installation, which contains `envs`. */
   conda?: string | null;
   /** Whether the conda folder may be missing, as the node's own is until the first environment is created. */
@@ -82,24 +82,24 @@ export interface RequirementOptions {
 }
 
 /** The container images and conda environments found by the latest listing. */
-export interface Stock extends ImagesAtHand {
+export interface InstalledSoftware extends LocalImages {
   /** Names of conda environments. */
   environments: ReadonlySet<string> | undefined;
   /** Error messages for the sources that could not be listed. */
   problems: readonly string[];
 }
 
-export interface Resolution {
+export interface RequirementResolution {
   packages: ResolvedPackage[];
   /** Shell code that is sourced before the tool's command and must succeed. */
   setUp: string;
   /** Where the tool runs. `here`: directly on the host; `nowhere`: it needs a sandbox and none is available. */
   place: 'here' | 'sandbox' | 'container' | 'nowhere';
-  container: ContainerUse | undefined;
+  container: ResolvedContainer | undefined;
   /** Required packages that no source provides. */
   missing: ResolvedPackage[];
   /** The container engine, if an image was selected but the engine is not installed. */
-  missingEngine: Engine | undefined;
+  missingEngine: ContainerEngine | undefined;
   /** The image of a wrapper without packages, if it is not available locally and may not be pulled. */
   missingImage?: string;
   /** How the container's image was found. */
@@ -108,14 +108,14 @@ export interface Resolution {
   reasons?: string[];
 }
 
-export interface ContainerUse extends Omit<ContainerChoice, 'images' | 'folder' | 'pull' | 'networkFor'> {
+export interface ResolvedContainer extends Omit<ToolContainerConfig, 'images' | 'folder' | 'pull' | 'networkFor'> {
   image: string;
   /** Whether the container engine may pull the image. */
   pull: boolean;
   engineEnvironment: Readonly<Record<string, string>>;
 }
 
-export type NeedsPrograms = Pick<Tool, 'id' | 'requirements' | 'confine' | 'entryPoints'>;
+export type ToolWithRequirements = Pick<Tool, 'id' | 'requirements' | 'confine' | 'entryPoints'>;
 
 /** Minimum interval between checks for changes to the PATH folders. */
 const PATH_CHECK_MS = 5000;
@@ -127,13 +127,18 @@ const PATH_CACHE_TTL_MS = 3 * 60_000;
 const PATH_CACHE_ENTRIES_MAX = 5000;
 export const SANDBOX_PROGRAM = 'bwrap';
 
-const EMPTY_INVENTORY: Stock = { inFolder: undefined, inEngine: undefined, environments: undefined, problems: [] };
+const EMPTY_INVENTORY: InstalledSoftware = {
+  inFolder: undefined,
+  inEngine: undefined,
+  environments: undefined,
+  problems: [],
+};
 
 export class RequirementResolver {
   /** Caches whether each program is on PATH. Cleared when a PATH folder changes. */
   private readonly found = new Map<string, boolean>();
   private readonly folders: readonly string[];
-  private readonly inventory: Stock;
+  private readonly inventory: InstalledSoftware;
   private checkedAt = Number.NEGATIVE_INFINITY;
   private clearedAt = Number.NEGATIVE_INFINITY;
   /** The modification times and inodes of the PATH folders at the last check. */
@@ -145,16 +150,16 @@ export class RequirementResolver {
   private changedRecently = true;
 
   constructor(
-    private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: Stock },
+    private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: InstalledSoftware },
     private readonly options: RequirementOptions,
   ) {
     this.inventory = deps.stock ?? EMPTY_INVENTORY;
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
   }
 
-  resolve(tool: NeedsPrograms): Resolution {
+  resolve(tool: ToolWithRequirements): RequirementResolution {
     const { environment, container } = this.options;
-    const packages = tool.requirements.filter(({ type }) => !isContainer(type)).map((one) => this.onPath(one));
+    const packages = tool.requirements.filter(({ type }) => !isContainerType(type)).map((one) => this.onPath(one));
     const lacking = packages.filter(({ by }) => by === 'nothing');
     const named = { packages, setUp: '', container: undefined, missing: [], missingEngine: undefined };
     const hasLibrary = packages.some(isLanguageLibrary);
@@ -164,30 +169,35 @@ export class RequirementResolver {
     if (container !== null && chosen !== undefined && this.has(container.engine)) {
       const inside = packages.map((one) => ({ ...one, by: 'container' as const }));
       const use = this.use(tool, container, chosen);
-      const isOfPackages = chosen.image === this.packageImage(tool)?.image || chosen.image.includes(BIOCONTAINERS);
+      const isOfPackages =
+        chosen.image === this.packageImage(tool)?.image || chosen.image.includes(BIOCONTAINERS_PREFIX);
       return {
         ...named,
-        setUp: isOfPackages ? IMAGE_ACTIVATION : '',
+        setUp: isOfPackages ? IMAGE_ACTIVATION_SCRIPT : '',
         packages: inside,
         container: use,
         imageFrom: chosen.from,
         place: 'container',
       };
     }
-    const given = this.withConda(tool, packages, lacking.length > 0 || hasLibrary ? findEnvironment : exactEnvironment);
+    const given = this.withConda(
+      tool,
+      packages,
+      lacking.length > 0 || hasLibrary ? findEnvironment : findExactEnvironment,
+    );
     const rest = given.filter(({ by }) => by === 'nothing');
-    const activation = activationText(condaPrefixes(given));
+    const activation = buildCondaActivationScript(condaPrefixes(given));
     const place = this.outside(tool);
     if (packages.length > 0 && rest.length === 0) return { ...named, packages: given, setUp: activation, place };
     if (rest.length > 0 && environment !== null) {
       const all = given.map((one) => (one.by === 'nothing' ? { ...one, by: 'environment' as const } : one));
-      return { ...named, packages: all, setUp: activation + setUpText(environment, rest), place };
+      return { ...named, packages: all, setUp: activation + buildPackageSetupScript(environment, rest), place };
     }
     const short = { ...named, packages: given, missing: rest };
     if (chosen !== undefined) return { ...short, missingEngine: container?.engine, place: 'container' };
     if (rest.length > 0)
       return { ...short, place, reasons: [...passed, ...this.notInConda(tool), ...this.inventory.problems] };
-    const own = container === null ? undefined : imageFor(container.engine, containersOf(tool));
+    const own = container === null ? undefined : getImageForEngine(container.engine, getToolContainers(tool));
     // Without its image, an untrusted tool falls back to the sandbox. Any other tool would lack its programs, so it
     // cannot run.
     if (own === undefined || tool.confine !== undefined) return { ...named, place };
@@ -195,15 +205,15 @@ export class RequirementResolver {
   }
 
   /** Returns the BioContainers image for the tool's packages, even if another source takes precedence. */
-  packageImage(tool: NeedsPrograms): ChosenImage | undefined {
+  packageImage(tool: ToolWithRequirements): ChosenImage | undefined {
     const { container } = this.options;
-    const packages = packagesOf(tool);
+    const packages = getRequiredPackages(tool);
     if (container === null || packages.length === 0) return undefined;
-    return imageOfPackages(container, this.inventory, { packages, isConfined: tool.confine !== undefined }).chosen;
+    return findImageForPackages(container, this.inventory, { packages, isConfined: tool.confine !== undefined }).chosen;
   }
 
   /** Describes the tool's missing requirements. Undefined if the tool can run. */
-  lacks(tool: NeedsPrograms): string | undefined {
+  lacks(tool: ToolWithRequirements): string | undefined {
     const resolution = this.resolve(tool);
     const words = describeMissing(resolution);
     if (words !== '') return `${words} is not installed`;
@@ -215,7 +225,7 @@ export class RequirementResolver {
    * Resolves a tool's requirements, and throws if the tool cannot run.
    * @throws `toolbox/programs`, `toolbox/unconfined`, `toolbox/interactive`
    */
-  refuse(tool: NeedsPrograms): Resolution {
+  refuse(tool: ToolWithRequirements): RequirementResolution {
     const resolution = this.resolve(tool);
     const missing = describeMissing(resolution);
     if (missing !== '') throw toolErrors('programs', { tool: tool.id, missing });
@@ -225,25 +235,25 @@ export class RequirementResolver {
     return resolution;
   }
 
-  private notInteractive(tool: NeedsPrograms, { container }: Resolution): string | undefined {
+  private notInteractive(tool: ToolWithRequirements, { container }: RequirementResolution): string | undefined {
     if (tool.entryPoints === undefined) return undefined;
-    return whyNotInteractive({
+    return checkInteractivePrerequisites({
       isOn: this.options.interactive ?? false,
       isConfined: tool.confine !== undefined,
       engine: this.options.container?.engine,
       isInContainer: container !== undefined,
-      canEnter: this.has(ENTER_PROGRAM),
+      canEnter: this.has(NSENTER_PROGRAM),
     });
   }
 
   /** Returns where a tool runs when it has no container. */
-  private outside({ confine }: NeedsPrograms): 'here' | 'sandbox' | 'nowhere' {
+  private outside({ confine }: ToolWithRequirements): 'here' | 'sandbox' | 'nowhere' {
     if (confine === undefined) return 'here';
     return this.has(SANDBOX_PROGRAM) ? 'sandbox' : 'nowhere';
   }
 
   private onPath({ name, version, type }: Requirement): ResolvedPackage {
-    const programs = type === 'python-module' ? ['python3|python'] : programsOf(name);
+    const programs = type === 'python-module' ? ['python3|python'] : getPackagePrograms(name);
     const absent = programs.filter((program) => !program.split('|').some((one) => this.has(one)));
     const known = { name, version };
     return absent.length === 0
@@ -282,25 +292,29 @@ export class RequirementResolver {
   /**
    * Selects a local image in preference to PATH if an image folder is configured, to get the wrapper's exact versions.
    */
-  private imageBeforePath(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {
+  private imageBeforePath(tool: ToolWithRequirements, lacking: readonly Package[]): ImageSelection {
     const isWanted = this.options.container?.folder !== undefined && this.options.environment === null;
     const chosen = isWanted ? this.image(tool, lacking).chosen : undefined;
     const isLocal = chosen?.from === 'folder' || chosen?.from === 'engine' || chosen?.image.startsWith('/');
     return { chosen: isLocal ? chosen : undefined, passed: [] };
   }
 
-  private image(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {
+  private image(tool: ToolWithRequirements, lacking: readonly Package[]): ImageSelection {
     const { container } = this.options;
     if (container === null) return { chosen: undefined, passed: [] };
     const isConfined = tool.confine !== undefined;
-    const needs = { containers: containersOf(tool), packages: packagesOf(tool), lacking, isConfined };
+    const needs = { containers: getToolContainers(tool), packages: getRequiredPackages(tool), lacking, isConfined };
     return chooseImage(container, this.inventory, needs);
   }
 
-  private use(tool: NeedsPrograms, choice: ContainerChoice, { image, pull }: ChosenImage): ContainerUse {
+  private use(
+    tool: ToolWithRequirements,
+    choice: ToolContainerConfig,
+    { image, pull }: ChosenImage,
+  ): ResolvedContainer {
     const { engine, readable, limits } = choice;
     const { engineEnvironment = {} } = this.options;
-    const isListed = (choice.networkFor ?? []).some((id) => id === tool.id || id === lineageOf(tool.id));
+    const isListed = (choice.networkFor ?? []).some((id) => id === tool.id || id === stripToolIdVersion(tool.id));
     const network = tool.confine === undefined && (choice.network || isListed);
     const use = { engine, readable, limits, image, pull, network, engineEnvironment };
     if (tool.confine !== undefined) return use;
@@ -313,10 +327,14 @@ export class RequirementResolver {
   }
 
   /** Resolves packages to one combined conda environment, or else to their individual environments. */
-  private withConda(tool: NeedsPrograms, resolved: ResolvedPackage[], find: typeof findEnvironment): ResolvedPackage[] {
+  private withConda(
+    tool: ToolWithRequirements,
+    resolved: ResolvedPackage[],
+    find: typeof findEnvironment,
+  ): ResolvedPackage[] {
     const { conda } = this.options;
     const { environments } = this.inventory;
-    const packages = packagesOf(tool);
+    const packages = getRequiredPackages(tool);
     if (!conda || environments === undefined || packages.length === 0) return resolved;
     const together = find(packages, environments);
     // Several libraries cannot come from separate environments: each has its own interpreter, which sees only its own.
@@ -330,16 +348,16 @@ export class RequirementResolver {
             ...one,
             by: 'conda',
             prefix: join(conda, 'envs', name),
-            exact: name === exactEnvironment(together ? packages : [one], environments),
+            exact: name === findExactEnvironment(together ? packages : [one], environments),
           };
     });
   }
 
-  private notInConda(tool: NeedsPrograms): string[] {
+  private notInConda(tool: ToolWithRequirements): string[] {
     const { conda } = this.options;
-    const packages = inLowerCase(packagesOf(tool));
+    const packages = lowerCasePackageNames(getRequiredPackages(tool));
     if (!conda || this.options.isCondaOptional || packages.length === 0) return [];
-    return [`${join(conda, 'envs')} has no environment ${environmentName(packages)}.`];
+    return [`${join(conda, 'envs')} has no environment ${getCondaEnvironmentName(packages)}.`];
   }
 }
 
@@ -353,7 +371,7 @@ export function condaPrefixes(packages: readonly ResolvedPackage[]): string[] {
 }
 
 /** Returns a tool's package requirements without duplicates, which macros often introduce. */
-export function packagesOf({ requirements }: Pick<Tool, 'requirements'>): Package[] {
+export function getRequiredPackages({ requirements }: Pick<Tool, 'requirements'>): Package[] {
   const packages = requirements.filter(({ type }) => type === 'package');
   return [...new Map(packages.map((one) => [`${one.name}\n${one.version}`, one])).values()];
 }
@@ -361,26 +379,26 @@ export function packagesOf({ requirements }: Pick<Tool, 'requirements'>): Packag
 export function isLanguageLibrary({ name }: Package): boolean {
   const plain = name.toLowerCase();
   if (PACKAGE_PROGRAMS.has(plain)) return false;
-  return PYTHON_LIBRARIES.has(plain) || [...LIBRARIES.keys()].some((pattern) => pattern.test(plain));
+  return PYTHON_LIBRARIES.has(plain) || [...LIBRARY_INTERPRETERS.keys()].some((pattern) => pattern.test(plain));
 }
 
-export function isContainer(type: string): type is Container['type'] {
+export function isContainerType(type: string): type is Container['type'] {
   return type === 'docker' || type === 'singularity';
 }
 
 /** Returns the container images that a tool declares, in order. */
-export function containersOf({ requirements }: Pick<Tool, 'requirements'>): Container[] {
-  return requirements.flatMap(({ type, name }) => (isContainer(type) ? [{ type, image: name }] : []));
+export function getToolContainers({ requirements }: Pick<Tool, 'requirements'>): Container[] {
+  return requirements.flatMap(({ type, name }) => (isContainerType(type) ? [{ type, image: name }] : []));
 }
 
 /** Returns the programs that a package provides. Alternative names are separated by `|`, as in `python3|python`. */
-export function programsOf(name: string): readonly string[] {
+export function getPackagePrograms(name: string): readonly string[] {
   const plain = name.toLowerCase();
   const listed = PACKAGE_PROGRAMS.get(name) ?? PACKAGE_PROGRAMS.get(plain);
   if (listed) return listed;
-  if (SYSTEM_LIBRARIES.has(plain) || LIBRARY_NAMES.test(plain)) return [];
+  if (SYSTEM_LIBRARIES.has(plain) || LIBRARY_NAME_PATTERN.test(plain)) return [];
   if (PYTHON_LIBRARIES.has(plain)) return ['python3|python'];
-  for (const [pattern, programs] of LIBRARIES) if (pattern.test(plain)) return programs;
+  for (const [pattern, programs] of LIBRARY_INTERPRETERS) if (pattern.test(plain)) return programs;
   return [plain === name ? name : `${name}|${plain}`];
 }
 
@@ -389,13 +407,13 @@ export function configuredImage(
   packages: readonly ResolvedPackage[],
   images: Readonly<Record<string, string>>,
 ): string | undefined {
-  return onlyImage(
+  return findCommonImage(
     packages.filter(({ by }) => by !== 'path'),
     images,
   );
 }
 
-function describeMissing({ missing, missingEngine, missingImage }: Resolution): string {
+function describeMissing({ missing, missingEngine, missingImage }: RequirementResolution): string {
   const words = missing.map(describePackage);
   if (missingEngine !== undefined) words.push(`${missingEngine} (for its container)`);
   if (missingImage !== undefined) words.push(`the image ${missingImage}`);

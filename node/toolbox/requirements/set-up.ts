@@ -5,17 +5,17 @@ import type { Package } from './image-names.js';
  * Expands a template such as `module load {name}/{version}` for each package, into a script that stops at the first
  * failure. Names and versions are quoted to prevent injection.
  */
-export function setUpText(template: string, packages: readonly Package[]): string {
+export function buildPackageSetupScript(template: string, packages: readonly Package[]): string {
   const lines = packages.map(({ name, version }) => {
     // Without a version, drop the separator too: `samtools/` is not a valid module name.
     const fitting = version === undefined ? template.replace(/[/=@:-]\{version\}/g, '') : template;
     return fitting.replace(/\{(name|version)\}/g, (_, which: string) =>
-      quoted(which === 'name' ? name : (version ?? '')),
+      quoteSetupScriptArgument(which === 'name' ? name : (version ?? '')),
     );
   });
   return [...new Set(lines)].map((line) => `${line}\n[ "$?" -eq 0 ] || return 1\n`).join('');
 }
 
-export function quoted(text: string): string {
+export function quoteSetupScriptArgument(text: string): string {
   return /^[\w.+-]+$/.test(text) ? text : `'${text.replace(/[\0\r\n]/g, ' ').replace(/'/g, `'\\''`)}'`;
 }

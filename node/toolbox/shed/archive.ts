@@ -6,20 +6,20 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, posix } from 'node:path';
 import { syncPath } from '../../../protocol/runtime/folders.js';
-import { inBytes } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { PackedDataError } from '../../formats/archives/packed-data-error.js';
-import { entriesInTar } from '../../formats/archives/tar.js';
-import { unpack } from '../../formats/archives/unpack.js';
+import { decompressFile } from '../../formats/archives/decompress.js';
+import { readTarEntries } from '../../formats/archives/tar.js';
+import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
 import { shedErrors } from './errors.js';
-import { labelOf, type Revision } from './names.js';
+import { formatRepositoryLabel, type Revision } from './names.js';
 
-export interface ArchiveBounds {
+export interface RepositoryArchiveLimits {
   filesMax: number;
   bytesMax: number;
 }
 
-export const ARCHIVE_BOUNDS: ArchiveBounds = { filesMax: 20_000, bytesMax: 2 * 2 ** 30 };
+export const REPOSITORY_ARCHIVE_LIMITS: RepositoryArchiveLimits = { filesMax: 20_000, bytesMax: 2 * 2 ** 30 };
 const LEVELS_MAX = 20;
 const LINKS_MAX = 500;
 /** Allowance per file for the tar header, padding and a long name. */
@@ -36,12 +36,16 @@ class InvalidArchiveError extends Error {}
 export async function unpackRepository(
   archive: string,
   target: string,
-  { of, signal, bounds = ARCHIVE_BOUNDS }: { of: Revision; signal: AbortSignal; bounds?: ArchiveBounds },
+  {
+    of,
+    signal,
+    bounds = REPOSITORY_ARCHIVE_LIMITS,
+  }: { of: Revision; signal: AbortSignal; bounds?: RepositoryArchiveLimits },
 ): Promise<string[]> {
   const tree = new Tree(target, bounds);
   try {
     await mkdir(target, { mode: 0o755 });
-    const links = await readInto(tree, limitSize(unpack(archive, 'gzip'), bounds, signal));
+    const links = await readInto(tree, limitSize(decompressFile(archive, 'gzip'), bounds, signal));
     await copyLinked(tree, links, signal);
     if (tree.files.size === 0) throw new InvalidArchiveError('it contains no files');
     const archivalText = tree.files.has(ARCHIVAL) ? await readFile(join(target, ARCHIVAL), 'latin1') : '';
@@ -50,15 +54,15 @@ export async function unpackRepository(
     await tree.sync();
     return [...tree.files.keys()];
   } catch (cause) {
-    if (!(cause instanceof InvalidArchiveError || cause instanceof PackedDataError)) throw cause;
+    if (!(cause instanceof InvalidArchiveError || cause instanceof UnreadableArchiveError)) throw cause;
     const reason =
       cause instanceof InvalidArchiveError ? cause.message : 'it is corrupt, truncated or not a tar.gz file';
-    throw shedErrors('bad-archive', { repository: labelOf(of), reason }, { cause });
+    throw shedErrors('bad-archive', { repository: formatRepositoryLabel(of), reason }, { cause });
   }
 }
 
 /** Limits the size of the decompressed stream. Skipped entries count too, so endless headers cannot evade the limit. */
-async function* limitSize(source: AsyncIterable<Buffer>, bounds: ArchiveBounds, signal: AbortSignal) {
+async function* limitSize(source: AsyncIterable<Buffer>, bounds: RepositoryArchiveLimits, signal: AbortSignal) {
   let left = bounds.bytesMax + bounds.filesMax * OVERHEAD_BYTES;
   for await (const chunk of source) {
     signal.throwIfAborted();
@@ -68,8 +72,8 @@ async function* limitSize(source: AsyncIterable<Buffer>, bounds: ArchiveBounds, 
   }
 }
 
-function tooLarge({ bytesMax }: ArchiveBounds): InvalidArchiveError {
-  return new InvalidArchiveError(`its files exceed ${inBytes(bytesMax)} in total`);
+function tooLarge({ bytesMax }: RepositoryArchiveLimits): InvalidArchiveError {
+  return new InvalidArchiveError(`its files exceed ${formatBytes(bytesMax)} in total`);
 }
 
 /** Extracts the files and returns the links with their targets. The top-level folder is stripped from all paths. */
@@ -86,7 +90,7 @@ async function readInto(tree: Tree, source: AsyncIterable<Buffer>): Promise<Map<
       throw new InvalidArchiveError(`${path} is not inside the repository's top-level folder`);
     return parts.join('/');
   };
-  for await (const { kind, path, link, mode, content } of entriesInTar(source)) {
+  for await (const { kind, path, link, mode, content } of readTarEntries(source)) {
     if (kind === 'folder') continue;
     if (kind === 'other') throw new InvalidArchiveError(`${path} is neither a file, a folder nor a link`);
     const own = inner(path);
@@ -129,7 +133,7 @@ class Tree {
 
   constructor(
     readonly root: string,
-    private readonly bounds: ArchiveBounds,
+    private readonly bounds: RepositoryArchiveLimits,
   ) {}
 
   async write(path: string, mode: number, content: AsyncIterable<Buffer>): Promise<void> {

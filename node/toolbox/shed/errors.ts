@@ -95,6 +95,6 @@ export const shedErrors = defineErrors('shed', {
   'bad-list': {
     kind: 'bad-request',
     say: 'The list of tools in {file} cannot be used: {reason}.',
-    mend: 'See docs/SHED.md for the file format.',
+    mend: 'See docs/tools/installing.md for the file format.',
   },
 });

@@ -7,20 +7,28 @@ import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
-import { keyOf, namePart, type Repository, type Revision, revision, shedAddress, shedHost } from './names.js';
+import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import {
+  getShedRepositoryKey,
+  type Repository,
+  type Revision,
+  revision,
+  shedHost,
+  shedNameSchema,
+  shedUrlSchema,
+} from './names.js';
 
-export const RECORD_NAME = 'repository.json';
+export const REPOSITORY_RECORD_FILE = 'repository.json';
 const FILES_NAME = 'files';
 const REVISIONS_MAX = 50_000;
 const STAGING_FOLDER = /^\.aside-(\d+)-/;
 
 const requestedSection = z.object({ id: z.string().max(255).optional(), label: z.string().max(255).optional() });
 /** The tool panel section requested at installation. It is resolved each time the toolbox loads. */
-export type SectionWish = z.output<typeof requestedSection>;
+export type RequestedPanelSection = z.output<typeof requestedSection>;
 
-const oneRevision = z.object({ shed: shedAddress, owner: namePart, name: namePart, revision });
+const oneRevision = z.object({ shed: shedUrlSchema, owner: shedNameSchema, name: shedNameSchema, revision });
 export const repositoryRecord = oneRevision.extend({
   /** The revision's sequence number in the repository's history. */
   number: z.number().int().nonnegative(),
@@ -38,14 +46,14 @@ export interface InstalledRepository extends RepositoryRecord {
 }
 
 /** The id of a revision in Galaxy's API. */
-export function idOf(one: Revision): string {
+export function getRevisionApiId(one: Revision): string {
   return createHash('sha256')
-    .update(`${keyOf(one)}@${one.revision}`)
+    .update(`${getShedRepositoryKey(one)}@${one.revision}`)
     .digest('hex')
     .slice(0, 16);
 }
 
-export function filesIn(folder: string): string {
+export function getRevisionFilesFolder(folder: string): string {
   return join(folder, FILES_NAME);
 }
 
@@ -77,7 +85,7 @@ export class ShedFolder {
 
   /** Creates a staging folder on the same file system, after removing those of processes that have exited. */
   async aside(): Promise<string> {
-    await makeFolders(this.root, 0o700);
+    await createFoldersDurably(this.root, 0o700);
     for (const name of await readdir(this.root)) {
       const pid = Number(STAGING_FOLDER.exec(name)?.[1] ?? 0);
       if (pid > 0 && !isRunning(pid)) await rm(join(this.root, name), { recursive: true, force: true });
@@ -89,7 +97,7 @@ export class ShedFolder {
   async put(staged: string, record: RepositoryRecord): Promise<InstalledRepository | undefined> {
     const parent = this.folderOf(record);
     const folder = join(parent, record.revision);
-    await makeFolders(parent, 0o700);
+    await createFoldersDurably(parent, 0o700);
     try {
       await rename(staged, folder);
     } catch (error) {
@@ -100,7 +108,7 @@ export class ShedFolder {
       await rename(staged, folder);
     }
     await syncPath(parent);
-    return { ...record, files: filesIn(folder) };
+    return { ...record, files: getRevisionFilesFolder(folder) };
   }
 
   async remove(one: Revision): Promise<void> {
@@ -132,11 +140,11 @@ async function revisionsIn(
 ): Promise<InstalledRepository[]> {
   const found: InstalledRepository[] = [];
   for (const folder of await foldersIn(repository)) {
-    const file = join(folder, RECORD_NAME);
+    const file = join(folder, REPOSITORY_RECORD_FILE);
     try {
-      const { data, problem } = check(repositoryRecord, JSON.parse(await readFile(file, 'utf8')));
-      if (problem !== undefined) throw new Error(sentenceOf(problem));
-      found.push({ ...data, files: filesIn(folder) });
+      const { data, problem } = validateWithSchema(repositoryRecord, JSON.parse(await readFile(file, 'utf8')));
+      if (problem !== undefined) throw new Error(formatSchemaProblem(problem));
+      found.push({ ...data, files: getRevisionFilesFolder(folder) });
     } catch (cause) {
       failed(file, new Error('The record of this repository cannot be read. Install the revision again.', { cause }));
     }

@@ -7,24 +7,30 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { inTime } from '../../../protocol/runtime/text/amounts.js';
+import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataTablesOptions } from '../data-tables/data-tables.js';
-import { LACKING_SECTION } from '../requirements/requirement-shown.js';
+import { NOT_INSTALLED_SECTION } from '../requirements/requirement-notice.js';
 import { createToolbox, type ToolboxDeps } from '../toolbox.js';
 import { shedErrors } from './errors.js';
 import {
-  filesIn,
+  getRevisionFilesFolder,
   type InstalledRepository,
-  RECORD_NAME,
+  REPOSITORY_RECORD_FILE,
   type RepositoryRecord,
-  type SectionWish,
+  type RequestedPanelSection,
   ShedFolder,
 } from './installed.js';
 import type { MercurialDeps } from './mercurial.js';
-import { keyOf, labelOf, listedShed, type Revision, type Wanted } from './names.js';
-import { type Fetching, fetchFiles } from './repository-files.js';
-import { bringTables } from './repository-tables.js';
+import {
+  formatRepositoryLabel,
+  getShedRepositoryKey,
+  type Revision,
+  type RevisionSelector,
+  requireAllowedShed,
+} from './names.js';
+import { fetchRevisionFiles, type RepositoryFetchOptions } from './repository-files.js';
+import { installRepositoryTables } from './repository-tables.js';
 import { type RevisionInfo, ShedClient } from './shed-client.js';
 
 export type InstallerDeps = MercurialDeps & Pick<ToolboxDeps, 'datatypes'>;
@@ -37,8 +43,8 @@ export interface InstallerOptions {
   sheds: readonly string[];
 }
 
-export interface Wish extends Wanted {
-  section?: SectionWish | undefined;
+export interface RepositoryInstallRequest extends RevisionSelector {
+  section?: RequestedPanelSection | undefined;
   withDependencies: boolean;
 }
 
@@ -51,7 +57,7 @@ export interface NewRepository extends InstalledRepository {
   notes: string[];
 }
 
-export interface Installation {
+export interface RepositoryInstallResult {
   /** The revision that the request resolved to. */
   wanted: Revision;
   /** The newly installed revisions. Empty if all were already installed. */
@@ -85,7 +91,7 @@ export class Installer {
    * Installs a repository revision and, if requested, its dependencies.
    * @throws a `shed` error, or the signal's abort reason
    */
-  async install(request: Wish, fetching: Fetching): Promise<Installation> {
+  async install(request: RepositoryInstallRequest, fetching: RepositoryFetchOptions): Promise<RepositoryInstallResult> {
     const { signal, cancel } = startDeadline(this.deps.clock, INSTALL_TIMEOUT_MS, fetching.signal);
     let staging: string | undefined;
     try {
@@ -94,7 +100,9 @@ export class Installer {
       staging = await this.folder.aside();
       const staged: StagedRevision[] = [];
       for (const [index, info] of missing.entries()) {
-        fetching.say(`Fetching ${labelOf(info)}${missing.length > 1 ? ` (${index + 1} of ${missing.length})` : ''}.`);
+        fetching.say(
+          `Fetching ${formatRepositoryLabel(info)}${missing.length > 1 ? ` (${index + 1} of ${missing.length})` : ''}.`,
+        );
         staged.push(await this.stage(info, request, join(staging, String(index)), { ...fetching, signal }));
       }
       signal.throwIfAborted();
@@ -103,7 +111,11 @@ export class Installer {
       return { wanted, added };
     } catch (cause) {
       if (!signal.aborted || fetching.signal.aborted) throw cause;
-      throw shedErrors('too-slow', { repository: labelOf(request), time: inTime(INSTALL_TIMEOUT_MS) }, { cause });
+      throw shedErrors(
+        'too-slow',
+        { repository: formatRepositoryLabel(request), time: formatDuration(INSTALL_TIMEOUT_MS) },
+        { cause },
+      );
     } finally {
       cancel();
       if (staging !== undefined) await rm(staging, { recursive: true, force: true });
@@ -113,22 +125,25 @@ export class Installer {
   /**
    * Lists the revisions that are not yet installed, dependencies first. Each revision is visited once, so cycles end.
    */
-  private async plan(request: Wish, signal: AbortSignal): Promise<{ wanted: Revision; missing: RevisionInfo[] }> {
+  private async plan(
+    request: RepositoryInstallRequest,
+    signal: AbortSignal,
+  ): Promise<{ wanted: Revision; missing: RevisionInfo[] }> {
     const { shed, owner, name } = request;
     const seen = new Set<string>();
-    const isNew = (one: Revision) => seen.size < seen.add(`${keyOf(one)}@${one.revision}`).size;
+    const isNew = (one: Revision) => seen.size < seen.add(`${getShedRepositoryKey(one)}@${one.revision}`).size;
     const missing: RevisionInfo[] = [];
     const visit = async (requested: Revision): Promise<string> => {
       if (!isNew(requested)) return requested.revision;
       if (seen.size > REPOSITORIES_MAX) {
-        throw shedErrors('too-many', { repository: labelOf(request), max: REPOSITORIES_MAX });
+        throw shedErrors('too-many', { repository: formatRepositoryLabel(request), max: REPOSITORIES_MAX });
       }
       const installed = await this.folder.revisionsOf(requested);
       const findInstalled = (revision: string) => installed.find((one) => one.revision === revision);
       const found = findInstalled(requested.revision) ?? (await this.client.info(requested, signal));
       if (found.revision !== requested.revision && !isNew(found)) return found.revision;
       for (const need of request.withDependencies ? found.needs : []) {
-        await visit({ ...need, shed: listedShed(need.shed, [shed, ...this.options.sheds]) });
+        await visit({ ...need, shed: requireAllowedShed(need.shed, [shed, ...this.options.sheds]) });
       }
       if ('tools' in found && findInstalled(found.revision) === undefined) missing.push(found);
       return found.revision;
@@ -140,15 +155,20 @@ export class Installer {
     };
   }
 
-  private async stage(info: RevisionInfo, request: Wish, folder: string, fetching: Fetching): Promise<StagedRevision> {
+  private async stage(
+    info: RevisionInfo,
+    request: RepositoryInstallRequest,
+    folder: string,
+    fetching: RepositoryFetchOptions,
+  ): Promise<StagedRevision> {
     const { shed, owner, name, revision, number, needs } = info;
     await mkdir(folder, { mode: 0o700 });
-    const files = filesIn(folder);
-    const { by: fetchedBy, paths } = await fetchFiles(this.deps, info, files, fetching);
+    const files = getRevisionFilesFolder(folder);
+    const { by: fetchedBy, paths } = await fetchRevisionFiles(this.deps, info, files, fetching);
     const section = normalizeSection(request.section) ?? (await this.folder.revisionsOf(info)).at(-1)?.section;
     const installedAt = this.deps.clock.now();
     const record = { shed, owner, name, revision, number, installedAt, fetchedBy, section, needs };
-    writeDurably(folder, RECORD_NAME, `${JSON.stringify(record, null, 2)}\n`);
+    writeDurably(folder, REPOSITORY_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
     const toolbox = await createToolbox(
       { datatypes: this.deps.datatypes, log: silentLogger },
       { folders: [], bundled: false, repositories: [{ ...record, files }] },
@@ -156,8 +176,8 @@ export class Installer {
     const tools = toolbox.tools().map(({ id }) => id);
     const problems = toolbox.problems().map(({ message }) => message.replaceAll(`${files}/`, ''));
     // Fail only for the requested repository: one unloadable dependency must not block the rest of a suite.
-    if (tools.length === 0 && problems.length > 0 && keyOf(info) === keyOf(request)) {
-      throw shedErrors('no-tool-loads', { repository: labelOf(info), reason: problems[0] });
+    if (tools.length === 0 && problems.length > 0 && getShedRepositoryKey(info) === getShedRepositoryKey(request)) {
+      throw shedErrors('no-tool-loads', { repository: formatRepositoryLabel(info), reason: problems[0] });
     }
     const notes = [
       ...(info.isDeprecated ? ["The repository's owner has marked it as deprecated."] : []),
@@ -170,7 +190,7 @@ export class Installer {
    * Moves a staged revision into place. Its data tables are defined first, so a crash never leaves a tool without them.
    */
   private async commit({ folder, record, paths, tools, notes }: StagedRevision): Promise<NewRepository[]> {
-    const created = bringTables(record, filesIn(folder), paths, this.options.tables);
+    const created = installRepositoryTables(record, getRevisionFilesFolder(folder), paths, this.options.tables);
     const installed = await this.folder.put(folder, record);
     return installed ? [{ ...installed, tools, tables: created.tables, notes: [...notes, ...created.notes] }] : [];
   }
@@ -180,7 +200,7 @@ export class Installer {
  * Returns the requested section, unless it is empty or the "not installed" pseudo-section, which Ephemeris may echo
  * back.
  */
-function normalizeSection(request: SectionWish | undefined): SectionWish | undefined {
+function normalizeSection(request: RequestedPanelSection | undefined): RequestedPanelSection | undefined {
   if (!request?.id && !request?.label) return undefined;
-  return request.id === LACKING_SECTION.id || request.label === LACKING_SECTION.name ? undefined : request;
+  return request.id === NOT_INSTALLED_SECTION.id || request.label === NOT_INSTALLED_SECTION.name ? undefined : request;
 }

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { inBytes } from '../../../protocol/runtime/text/amounts.js';
+import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import type { Revision } from './names.js';
 
 export interface MercurialDeps {
@@ -22,7 +22,7 @@ const OUTPUT_BYTES_MAX = 2 ** 20;
  * Clones a revision and writes it to `archive` as tar.gz. Throws a plain `Error` whose message is a clause for the
  * operator.
  */
-export async function archiveByClone(
+export async function cloneRevisionToArchive(
   { clock, path }: MercurialDeps,
   { shed, owner, name, revision }: Revision,
   archive: string,
@@ -43,7 +43,7 @@ export async function archiveByClone(
       onBytes?.(bytes, undefined);
       await sleep(clock, SIZE_POLL_MS, controller.signal);
     }
-    controller.abort(new Error(`the clone is larger than ${inBytes(bytesMax)}`));
+    controller.abort(new Error(`the clone is larger than ${formatBytes(bytesMax)}`));
   })().catch(() => {});
   try {
     const source = `${shed}/repos/${owner}/${name}`;

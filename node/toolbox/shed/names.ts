@@ -5,9 +5,9 @@
 import { z } from 'zod';
 import { shedErrors } from './errors.js';
 
-export const MAIN_SHED = 'https://toolshed.g2.bx.psu.edu';
+export const MAIN_TOOL_SHED_URL = 'https://toolshed.g2.bx.psu.edu';
 
-export const namePart = z.string().regex(/^\w[\w.+-]{0,99}$/, 'must contain only letters, digits and _ . + -');
+export const shedNameSchema = z.string().regex(/^\w[\w.+-]{0,99}$/, 'must contain only letters, digits and _ . + -');
 /** Schema of a changeset id. Normalises Mercurial's 40 digits to the first 12, which Tool Sheds use. */
 export const revision = z
   .string()
@@ -26,7 +26,7 @@ export interface Revision extends Repository {
 }
 
 /** Selects a repository revision, directly or by tool version. With neither, it selects the newest revision. */
-export interface Wanted extends Repository {
+export interface RevisionSelector extends Repository {
   revision?: string | undefined;
   /** Selects the newest revision that contains this version of this tool. */
   tool?: { id: string; version: string } | undefined;
@@ -35,7 +35,7 @@ export interface Wanted extends Repository {
 /**
  * Parses a Tool Shed URL into its origin, or returns undefined if it is invalid. Tool lists often omit the `https://`.
  */
-export function originOf(text: string): string | undefined {
+export function tryParseShedOrigin(text: string): string | undefined {
   const whole = text.includes('://') ? text.trim() : `https://${text.trim()}`;
   if (!URL.canParse(whole)) return undefined;
   const { protocol, host, origin, href } = new URL(whole);
@@ -43,17 +43,17 @@ export function originOf(text: string): string | undefined {
   return isPlain && href.replace(/\/+$/, '') === origin ? origin : undefined;
 }
 
-export const shedAddress = z
+export const shedUrlSchema = z
   .string()
   .max(300)
-  .refine((text) => originOf(text) !== undefined, 'must be a Tool Shed URL without a path');
+  .refine((text) => tryParseShedOrigin(text) !== undefined, 'must be a Tool Shed URL without a path');
 
 /**
  * Parses a Tool Shed URL into its origin.
  * @throws `shed/bad-address`
  */
-export function shedOf(text: string): string {
-  const origin = originOf(text);
+export function parseShedOrigin(text: string): string {
+  const origin = tryParseShedOrigin(text);
   if (origin === undefined) throw shedErrors('bad-address', { text });
   return origin;
 }
@@ -68,26 +68,30 @@ export function shedHost(shed: string): string {
  * still refer to Tool Sheds with `http://`.
  * @throws `shed/bad-address`, `shed/not-listed`
  */
-export function listedShed(text: string, sheds: readonly string[]): string {
-  const host = shedHost(shedOf(text));
-  const found = sheds.map(shedOf).find((one) => shedHost(one) === host);
+export function requireAllowedShed(text: string, sheds: readonly string[]): string {
+  const host = shedHost(parseShedOrigin(text));
+  const found = sheds.map(parseShedOrigin).find((one) => shedHost(one) === host);
   if (found === undefined) throw shedErrors('not-listed', { shed: host });
   return found;
 }
 
-export function labelOf({ owner, name, revision: at }: Pick<Wanted, 'owner' | 'name' | 'revision'>): string {
+export function formatRepositoryLabel({
+  owner,
+  name,
+  revision: at,
+}: Pick<RevisionSelector, 'owner' | 'name' | 'revision'>): string {
   return `${owner}/${name}${at === undefined ? '' : `@${at}`}`;
 }
 
 /** Returns `HOST/repos/OWNER/NAME`, which identifies a repository across revisions. */
-export function keyOf({ shed, owner, name }: Repository): string {
+export function getShedRepositoryKey({ shed, owner, name }: Repository): string {
   return `${shedHost(shed)}/repos/${owner}/${name}`;
 }
 
-const named = z.object({ owner: namePart, name: namePart, revision: revision.optional() });
+const named = z.object({ owner: shedNameSchema, name: shedNameSchema, revision: revision.optional() });
 
 /** Parses `OWNER/NAME[@REVISION]`. Returns undefined for any other text. */
-export function readName(text: string): z.output<typeof named> | undefined {
+export function parseRepositoryName(text: string): z.output<typeof named> | undefined {
   const [, owner, name, at] = /^([^/@]+)\/([^/@]+)(?:@(.*))?$/.exec(text) ?? [];
   return named.safeParse({ owner, name, revision: at }).data;
 }
@@ -95,9 +99,9 @@ export function readName(text: string): z.output<typeof named> | undefined {
 /**
  * Parses a full tool id, `SHED/repos/OWNER/NAME/TOOL/VERSION`, into a revision selector. Undefined for any other text.
  */
-export function readToolId(text: string): Wanted | undefined {
+export function toolIdToRevisionSelector(text: string): RevisionSelector | undefined {
   const [host = '', repos, owner, name, id, version, ...more] = text.split('/');
-  const shed = originOf(host);
+  const shed = tryParseShedOrigin(host);
   const repository = named.safeParse({ owner, name }).data;
   if (!shed || repos !== 'repos' || !repository || !id || !version || more.length > 0) return undefined;
   return { shed, ...repository, tool: { id, version } };
@@ -106,9 +110,9 @@ export function readToolId(text: string): Wanted | undefined {
 /**
  * Returns an install command for each Tool Shed id. Ids with shell metacharacters are skipped: workflows are untrusted.
  */
-export function installCommands(toolIds: Iterable<string>): string[] {
+export function buildToolInstallCommands(toolIds: Iterable<string>): string[] {
   return [...new Set(toolIds)]
-    .filter((id) => /^\w[\w.:+/ -]*$/.test(id) && readToolId(id) !== undefined)
+    .filter((id) => /^\w[\w.:+/ -]*$/.test(id) && toolIdToRevisionSelector(id) !== undefined)
     .map((id) => `galaxy-node tool install ${id.includes(' ') ? `'${id}'` : id}`);
 }
 
@@ -118,8 +122,8 @@ export function installCommands(toolIds: Iterable<string>): string[] {
 const HINT_CHARS_MAX = 230;
 
 /** Returns a sentence with a leading space that suggests install commands. Empty if no id is a Tool Shed id. */
-export function installHint(toolIds: Iterable<string>): string {
-  const commands = installCommands(toolIds).map((command) => `\`${command}\``);
+export function buildToolInstallHint(toolIds: Iterable<string>): string {
+  const commands = buildToolInstallCommands(toolIds).map((command) => `\`${command}\``);
   const shown: string[] = [];
   for (const command of commands) if ([...shown, command].join(', ').length <= HINT_CHARS_MAX) shown.push(command);
   if (shown.length === 0) return '';

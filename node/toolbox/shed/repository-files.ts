@@ -7,13 +7,13 @@ import { rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { download } from '../../remote/download.js';
-import { ARCHIVE_BOUNDS, unpackRepository } from './archive.js';
+import { REPOSITORY_ARCHIVE_LIMITS, unpackRepository } from './archive.js';
 import { shedErrors } from './errors.js';
-import { archiveByClone, type MercurialDeps } from './mercurial.js';
-import { labelOf, type Revision } from './names.js';
-import { ownHost } from './shed-client.js';
+import { cloneRevisionToArchive, type MercurialDeps } from './mercurial.js';
+import { formatRepositoryLabel, type Revision } from './names.js';
+import { getShedPrivateHosts } from './shed-client.js';
 
-export interface Fetching {
+export interface RepositoryFetchOptions {
   signal: AbortSignal;
   say(line: string): void;
   onBytes?: ((arrived: number, size: number | undefined) => void) | undefined;
@@ -23,28 +23,32 @@ export interface Fetching {
  * Fetches a revision and extracts it into the new folder `target`.
  * @throws `shed/no-files`, `shed/bad-archive`
  */
-export async function fetchFiles(
+export async function fetchRevisionFiles(
   deps: MercurialDeps,
   of: Revision,
   target: string,
-  { signal, say, onBytes = () => {} }: Fetching,
+  { signal, say, onBytes = () => {} }: RepositoryFetchOptions,
 ): Promise<{ by: 'archive' | 'hg'; paths: string[] }> {
   const archive = `${target}.tar.gz`;
-  const { bytesMax } = ARCHIVE_BOUNDS;
+  const { bytesMax } = REPOSITORY_ARCHIVE_LIMITS;
   const url = `${of.shed}/repos/${of.owner}/${of.name}/archive/${of.revision}.tar.gz`;
   const sentence = (error: unknown) => describeError(error).replace(/\.?$/, '.');
   let by: 'archive' | 'hg' = 'hg';
   try {
-    await archiveByClone(deps, of, archive, { signal, bytesMax, onBytes });
+    await cloneRevisionToArchive(deps, of, archive, { signal, bytesMax, onBytes });
   } catch (first) {
     signal.throwIfAborted();
-    say(`${labelOf(of)} could not be cloned; trying the Tool Shed's archive.`);
+    say(`${formatRepositoryLabel(of)} could not be cloned; trying the Tool Shed's archive.`);
     by = 'archive';
-    const bytes = download(deps, { url }, { privateHosts: ownHost(of.shed), bytesMax, signal, onProgress: onBytes });
+    const bytes = download(
+      deps,
+      { url },
+      { privateHosts: getShedPrivateHosts(of.shed), bytesMax, signal, onProgress: onBytes },
+    );
     await pipeline(bytes, createWriteStream(archive)).catch((cause: unknown) => {
       signal.throwIfAborted();
       const reasons = { archive: sentence(cause), mercurial: sentence(first) };
-      throw shedErrors('no-files', { repository: labelOf(of), ...reasons }, { cause });
+      throw shedErrors('no-files', { repository: formatRepositoryLabel(of), ...reasons }, { cause });
     });
   }
   const paths = await unpackRepository(archive, target, { of, signal });

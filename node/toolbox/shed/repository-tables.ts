@@ -6,33 +6,33 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { isConfigurationName, readConfiguration } from '../data-tables/data-table-conf.js';
-import { createDataTables, type DataTablesOptions, LOC_BYTES_MAX } from '../data-tables/data-tables.js';
-import { defineSampleTables, SAMPLE_NAME } from '../data-tables/sample-tables.js';
+import { isDataTableConfigName, readDataTableConfig } from '../data-tables/data-table-conf.js';
+import { createDataTables, type DataTablesOptions, LOC_FILE_BYTES_MAX } from '../data-tables/data-tables.js';
+import { defineSampleTables, SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
 import { columnNames } from '../data-tables/table-fields.js';
 import type { Repository } from './names.js';
 
-export interface BroughtTables {
+export interface InstalledRepositoryTables {
   /** Names of the newly defined data tables. */
   tables: string[];
   notes: string[];
 }
 
 /** Installs a repository's data tables and sample files. `paths` lists its files, relative to the folder `files`. */
-export function bringTables(
+export function installRepositoryTables(
   { owner, name }: Pick<Repository, 'owner' | 'name'>,
   files: string,
   paths: readonly string[],
   place: Pick<DataTablesOptions, 'folder' | 'adopted'>,
-): BroughtTables {
+): InstalledRepositoryTables {
   const { folder } = place;
   const notes: string[] = [];
   const own = paths.filter((path) => !/(?:^|\/)test[-_]data\//.test(path));
   const read = own
-    .filter((path) => basename(path) === SAMPLE_NAME)
+    .filter((path) => basename(path) === SAMPLE_TABLE_CONFIG_NAME)
     .flatMap((path) => {
       try {
-        return [{ file: join(files, path), tables: readConfiguration(join(files, path)) }];
+        return [{ file: join(files, path), tables: readDataTableConfig(join(files, path)) }];
       } catch (error) {
         notes.push(`The repository's data tables were skipped: ${describeError(error).replaceAll(`${files}/`, '')}`);
         return [];
@@ -61,7 +61,7 @@ export function bringTables(
     const loc = basename(path, '.sample');
     const target = targets.has(loc) ? targets.get(loc) : join(folder, loc);
     if (target === undefined || dirname(target) !== folder || existsSync(target)) continue;
-    if (isConfigurationName(basename(target)) || statSync(join(files, path)).size > LOC_BYTES_MAX) continue;
+    if (isDataTableConfigName(basename(target)) || statSync(join(files, path)).size > LOC_FILE_BYTES_MAX) continue;
     writeDurably(folder, basename(target), readFileSync(join(files, path)), 0o644);
   }
   return { tables, notes };

@@ -2,21 +2,21 @@
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import { hostOf } from '../../remote/reach.js';
+import { getBareHostname } from '../../remote/allowed-hosts.js';
 import { fetchText } from '../../remote/text.js';
 import { shedErrors } from './errors.js';
 import {
-  labelOf,
-  namePart,
+  formatRepositoryLabel,
+  parseShedOrigin,
   type Repository,
   type Revision,
+  type RevisionSelector,
   revision,
-  shedAddress,
   shedHost,
-  shedOf,
-  type Wanted,
+  shedNameSchema,
+  shedUrlSchema,
 } from './names.js';
 
 export interface RevisionInfo extends Revision {
@@ -33,7 +33,7 @@ const REVISIONS_MAX = 1000;
 
 const revisions = z.array(revision).max(REVISIONS_MAX);
 /** A dependency tuple: Tool Shed, name, owner, revision, "install first" flag and "only needed to compile" flag. */
-const dependency = z.tuple([shedAddress, namePart, namePart, revision], z.unknown());
+const dependency = z.tuple([shedUrlSchema, shedNameSchema, shedNameSchema, revision], z.unknown());
 /** Dependency lists by repository key. `root_key` holds the key of the requested repository. */
 const dependenciesByKey = z.record(z.string(), z.union([z.array(dependency), z.string(), z.null()]));
 /** The install info tuple: description, clone URL, revision, revision number, owner, dependencies. */
@@ -58,8 +58,8 @@ const installInfo = z.tuple([
 ]);
 
 /** Returns the private hosts that a Tool Shed request may reach: the configured host, but no other redirect target. */
-export function ownHost(shed: string): string[] {
-  return [hostOf(new URL(shed))];
+export function getShedPrivateHosts(shed: string): string[] {
+  return [getBareHostname(new URL(shed))];
 }
 
 export class ShedClient {
@@ -72,7 +72,7 @@ export class ShedClient {
   async revisions({ shed, owner, name }: Repository, signal: AbortSignal): Promise<string[]> {
     const found = await this.request(shed, 'get_ordered_installable_revisions', { name, owner }, revisions, signal);
     if (found?.length) return found;
-    throw shedErrors('no-repository', { shed: shedHost(shed), repository: labelOf({ owner, name }) });
+    throw shedErrors('no-repository', { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }) });
   }
 
   /**
@@ -82,13 +82,17 @@ export class ShedClient {
   async info({ shed, owner, name, revision: requested }: Revision, signal: AbortSignal): Promise<RevisionInfo> {
     const query = { name, owner, changeset_revision: requested };
     const response = await this.request(shed, 'get_repository_revision_install_info', query, installInfo, signal);
-    const about = { shed: shedHost(shed), repository: labelOf({ owner, name }), revision: requested };
+    const about = { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }), revision: requested };
     const [found] = Object.values(response?.[2] ?? {});
     if (response === undefined || found === undefined) throw shedErrors('no-revision', about);
     const [{ deprecated }, { malicious, valid_tools: tools }] = response;
     if (malicious) throw shedErrors('malicious', about);
     return {
-      ...{ shed, owner, name, revision: found[2], number: found[3] },
+      shed,
+      owner,
+      name,
+      revision: found[2],
+      number: found[3],
       isDeprecated: deprecated === true,
       needs: getDirectDependencies(found[5] ?? {}),
       tools: (tools ?? []).map(({ id, version }) => ({ id, version: version ?? '1.0.0' })),
@@ -99,14 +103,18 @@ export class ShedClient {
    * Returns the newest revision, or the newest that contains the requested tool version.
    * @throws `shed/no-version`, and the errors of `revisions`
    */
-  async choose(wanted: Wanted, signal: AbortSignal): Promise<string> {
+  async choose(wanted: RevisionSelector, signal: AbortSignal): Promise<string> {
     const { tool } = wanted;
     for (const one of (await this.revisions(wanted, signal)).reverse()) {
       if (tool === undefined) return one;
       const { tools } = await this.info({ ...wanted, revision: one }, signal);
       if (tools.some(({ id, version }) => id === tool.id && version === tool.version)) return one;
     }
-    throw shedErrors('no-version', { repository: labelOf(wanted), tool: tool?.id, version: tool?.version });
+    throw shedErrors('no-version', {
+      repository: formatRepositoryLabel(wanted),
+      tool: tool?.id,
+      version: tool?.version,
+    });
   }
 
   /** Calls the Tool Shed API and validates the response. Returns undefined for status 400 or 404. */
@@ -121,7 +129,11 @@ export class ShedClient {
     let text: string;
     try {
       text = await within(this.deps.clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
-        fetchText(this.deps, { url }, { privateHosts: ownHost(shed), bytesMax: RESPONSE_BYTES_MAX, signal: limit }),
+        fetchText(
+          this.deps,
+          { url },
+          { privateHosts: getShedPrivateHosts(shed), bytesMax: RESPONSE_BYTES_MAX, signal: limit },
+        ),
       );
     } catch (cause) {
       signal.throwIfAborted();
@@ -136,8 +148,8 @@ export class ShedClient {
     } catch {
       throw refuse('the response is not JSON');
     }
-    const { data, problem } = check(schema, json);
-    if (problem !== undefined) throw refuse(sentenceOf(problem, 'the response'));
+    const { data, problem } = validateWithSchema(schema, json);
+    if (problem !== undefined) throw refuse(formatSchemaProblem(problem, 'the response'));
     return data;
   }
 }
@@ -148,5 +160,5 @@ function getDirectDependencies(byKey: z.output<typeof dependenciesByKey>): Revis
   return (Array.isArray(own) ? [own] : Object.values(byKey))
     .flatMap((list) => (Array.isArray(list) ? list : []))
     .filter((one) => String(one[5]).toLowerCase() !== 'true')
-    .map(([shed, name, owner, at]) => ({ shed: shedOf(shed), owner, name, revision: at }));
+    .map(([shed, name, owner, at]) => ({ shed: parseShedOrigin(shed), owner, name, revision: at }));
 }

@@ -3,15 +3,21 @@
  * caller disconnects: after a proxy timeout, Ephemeris polls for the status.
  */
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { EnvironmentOutcome } from '../requirements/conda-create.js';
 import type { Toolbox } from '../tool.js';
 import { shedErrors } from './errors.js';
-import { type InstalledRepository, idOf } from './installed.js';
-import { type Installation, Installer, type InstallerDeps, type InstallerOptions, type Wish } from './installer.js';
-import { labelOf, listedShed, type Revision, shedHost } from './names.js';
+import { getRevisionApiId, type InstalledRepository } from './installed.js';
+import {
+  Installer,
+  type InstallerDeps,
+  type InstallerOptions,
+  type RepositoryInstallRequest,
+  type RepositoryInstallResult,
+} from './installer.js';
+import { formatRepositoryLabel, type Revision, requireAllowedShed, shedHost } from './names.js';
 
 export interface RepositoryState extends Revision {
   id: string;
@@ -23,9 +29,9 @@ export interface RepositoryState extends Revision {
 const WAITING_MAX = 32;
 const FINISHED_MAX = 200;
 
-export class ShedService implements Part {
+export class ShedService implements LifecycleService {
   private readonly installer: Installer;
-  private readonly mutex = new Turns();
+  private readonly mutex = new KeyedMutex();
   private readonly stopping = new AbortController();
   private readonly waiting = new Set<RepositoryState>();
   /** Results of installations that failed or resolved to another revision, by the id of the requested revision. */
@@ -62,16 +68,20 @@ export class ShedService implements Part {
    * Queues an installation and returns the newly installed repositories.
    * @throws a `shed` error
    */
-  async install(requested: Wish & Revision, { withPrograms = false } = {}): Promise<RepositoryState[]> {
-    const request = { ...requested, shed: listedShed(requested.shed, this.options.sheds) };
+  async install(
+    requested: RepositoryInstallRequest & Revision,
+    { withPrograms = false } = {},
+  ): Promise<RepositoryState[]> {
+    const request = { ...requested, shed: requireAllowedShed(requested.shed, this.options.sheds) };
     if (this.waiting.size >= WAITING_MAX) throw shedErrors('busy', { max: WAITING_MAX });
     const { shed, owner, name, revision } = request;
-    const state: RepositoryState = { shed, owner, name, revision, id: idOf(request), status: 'Cloning' };
+    const state: RepositoryState = { shed, owner, name, revision, id: getRevisionApiId(request), status: 'Cloning' };
     this.waiting.add(state);
     this.finished.delete(state.id);
     try {
       const { wanted, added } = await this.runExclusive(() => this.run(request));
-      if (wanted.revision !== revision) this.remember(state.id, { ...wanted, id: idOf(wanted), status: 'Installed' });
+      if (wanted.revision !== revision)
+        this.remember(state.id, { ...wanted, id: getRevisionApiId(wanted), status: 'Installed' });
       if (!withPrograms) return added.map(stateOf);
       // Include an already installed revision: an earlier request may have stopped before creating its conda
       // environments.
@@ -101,9 +111,10 @@ export class ShedService implements Part {
   remove(one: Revision): Promise<void> {
     return this.runExclusive(async () => {
       await this.installer.folder.remove(one);
-      for (const [requested, { id }] of this.finished) if (id === idOf(one)) this.finished.delete(requested);
+      for (const [requested, { id }] of this.finished)
+        if (id === getRevisionApiId(one)) this.finished.delete(requested);
       await this.deps.toolbox.reload();
-      this.deps.log.info({ repository: labelOf(one), shed: one.shed }, 'removed a Tool Shed repository');
+      this.deps.log.info({ repository: formatRepositoryLabel(one), shed: one.shed }, 'removed a Tool Shed repository');
     });
   }
 
@@ -112,26 +123,30 @@ export class ShedService implements Part {
    * @throws a `shed` error
    */
   newest({ shed, owner, name }: Revision): Promise<string> {
-    const listed = listedShed(shed, this.options.sheds);
+    const listed = requireAllowedShed(shed, this.options.sheds);
     return this.installer.client.choose({ shed: listed, owner, name }, this.stopping.signal);
   }
 
-  private async run(request: Wish): Promise<Installation> {
+  private async run(request: RepositoryInstallRequest): Promise<RepositoryInstallResult> {
     const { signal } = this.stopping;
     signal.throwIfAborted();
     // Check again: the Tool Shed may have been removed from `tools.sheds` while the request was queued.
-    listedShed(request.shed, this.options.sheds);
+    requireAllowedShed(request.shed, this.options.sheds);
     const done = await this.installer.install(request, { signal, say: () => {} });
     if (done.added.length > 0) await this.deps.toolbox.reload();
     for (const { shed, notes, ...one } of done.added) {
-      this.deps.log.info({ repository: labelOf(one), shed, notes }, 'installed a Tool Shed repository');
+      this.deps.log.info({ repository: formatRepositoryLabel(one), shed, notes }, 'installed a Tool Shed repository');
     }
     return done;
   }
 
   private toolsOf(wanted: Revision): string[] {
     return (this.deps.toolbox.tools?.() ?? [])
-      .filter(({ repository }) => repository?.shed === shedHost(wanted.shed) && labelOf(repository) === labelOf(wanted))
+      .filter(
+        ({ repository }) =>
+          repository?.shed === shedHost(wanted.shed) &&
+          formatRepositoryLabel(repository) === formatRepositoryLabel(wanted),
+      )
       .map(({ id }) => id);
   }
 
@@ -147,5 +162,13 @@ export class ShedService implements Part {
 }
 
 function stateOf({ shed, owner, name, revision, number }: InstalledRepository): RepositoryState {
-  return { shed, owner, name, revision, number, id: idOf({ shed, owner, name, revision }), status: 'Installed' };
+  return {
+    shed,
+    owner,
+    name,
+    revision,
+    number,
+    id: getRevisionApiId({ shed, owner, name, revision }),
+    status: 'Installed',
+  };
 }

@@ -5,15 +5,15 @@
 import { parse, stringify } from 'yaml';
 import { z } from 'zod';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { shedErrors } from './errors.js';
-import type { InstalledRepository, SectionWish } from './installed.js';
-import type { Wish } from './installer.js';
-import { keyOf, namePart, revision, shedAddress, shedOf } from './names.js';
+import type { InstalledRepository, RequestedPanelSection } from './installed.js';
+import type { RepositoryInstallRequest } from './installer.js';
+import { getShedRepositoryKey, parseShedOrigin, revision, shedNameSchema, shedUrlSchema } from './names.js';
 
 /** A parsed tool list entry: an install request (`wish`), or an error that affects only this entry. */
-export type Listed = { wish: Wish } | { label: string; error: unknown };
+export type ToolListEntry = { wish: RepositoryInstallRequest } | { label: string; error: unknown };
 
 const ENTRIES_MAX = 20_000;
 const ALIASES_MAX = 100_000;
@@ -28,7 +28,7 @@ const yesOrNo = z
 
 /** Settings that may appear at the top level, as defaults, and in each entry. */
 const shared = z.object({
-  tool_shed_url: maybe(shedAddress),
+  tool_shed_url: maybe(shedUrlSchema),
   tool_panel_section_id: maybe(z.string().max(255)),
   tool_panel_section_label: maybe(z.string().max(255)),
   install_repository_dependencies: maybe(yesOrNo),
@@ -37,8 +37,8 @@ const shared = z.object({
 });
 const whole = shared.extend({ tools: z.array(z.unknown()).max(ENTRIES_MAX) });
 const entry = shared.extend({
-  name: namePart,
-  owner: namePart,
+  name: shedNameSchema,
+  owner: shedNameSchema,
   revisions: maybe(z.array(revision).max(1000)),
   changeset_revision: maybe(revision),
 });
@@ -52,8 +52,8 @@ const FOR_EPHEMERIS = ['api_key', 'galaxy_instance'];
 export function readToolList(
   text: string,
   file: string,
-  defaults: Pick<Wish, 'shed' | 'section' | 'withDependencies'>,
-): { entries: Listed[]; notes: string[] } {
+  defaults: Pick<RepositoryInstallRequest, 'shed' | 'section' | 'withDependencies'>,
+): { entries: ToolListEntry[]; notes: string[] } {
   const refuse = (reason: string) => shedErrors('bad-list', { file, reason });
   let document: unknown;
   try {
@@ -61,15 +61,16 @@ export function readToolList(
   } catch (error) {
     throw refuse(describeError(error instanceof Error ? error.message.split(/:?\n/)[0] : error));
   }
-  const { data: top, problem } = check(whole, document);
-  if (problem !== undefined) throw refuse(sentenceOf(problem));
+  const { data: top, problem } = validateWithSchema(whole, document);
+  if (problem !== undefined) throw refuse(formatSchemaProblem(problem));
   const notes = new Set(unknownKeys(document, [...Object.keys(whole.shape), ...FOR_EPHEMERIS]));
-  const entries = top.tools.flatMap((given, index): Listed[] => {
-    const { data: one, problem: wrong } = check(entry, given);
-    if (wrong !== undefined) return [{ label: `entry ${index + 1}`, error: refuse(sentenceOf(wrong, 'the entry')) }];
+  const entries = top.tools.flatMap((given, index): ToolListEntry[] => {
+    const { data: one, problem: wrong } = validateWithSchema(entry, given);
+    if (wrong !== undefined)
+      return [{ label: `entry ${index + 1}`, error: refuse(formatSchemaProblem(wrong, 'the entry')) }];
     for (const note of unknownKeys(given, Object.keys(entry.shape))) notes.add(note);
     const request = {
-      shed: shedOf(one.tool_shed_url ?? top.tool_shed_url ?? defaults.shed),
+      shed: parseShedOrigin(one.tool_shed_url ?? top.tool_shed_url ?? defaults.shed),
       owner: one.owner,
       name: one.name,
       section: sectionOf(one) ?? sectionOf(top) ?? defaults.section,
@@ -82,7 +83,7 @@ export function readToolList(
   return { entries, notes: [...notes] };
 }
 
-function sectionOf(given: z.output<typeof shared>): SectionWish | undefined {
+function sectionOf(given: z.output<typeof shared>): RequestedPanelSection | undefined {
   const { tool_panel_section_id: id, tool_panel_section_label: label } = given;
   return id === undefined && label === undefined ? undefined : { id, label };
 }
@@ -91,7 +92,7 @@ function unknownKeys(given: unknown, known: readonly string[]): string[] {
   return Object.keys(given ?? {})
     .filter((key) => !known.includes(key))
     .map((key) => {
-      const suggestion = nearMiss(key, known);
+      const suggestion = findClosestName(key, known);
       return `The key "${key}" is not known and has no effect.${suggestion ? ` Did you mean ${suggestion}?` : ''}`;
     });
 }
@@ -99,13 +100,16 @@ function unknownKeys(given: unknown, known: readonly string[]): string[] {
 /**
  * Serialises installed revisions as a tool list that reproduces them. Each repository's revisions must be oldest first.
  */
-export function toolListText(installed: readonly InstalledRepository[]): string {
+export function serializeToolList(installed: readonly InstalledRepository[]): string {
   const tools = new Map<string, { revisions: string[]; [key: string]: unknown }>();
   for (const one of installed) {
-    tools.set(keyOf(one), {
-      ...{ name: one.name, owner: one.owner, tool_shed_url: one.shed },
-      ...{ tool_panel_section_id: one.section?.id, tool_panel_section_label: one.section?.label },
-      revisions: [...(tools.get(keyOf(one))?.revisions ?? []), one.revision],
+    tools.set(getShedRepositoryKey(one), {
+      name: one.name,
+      owner: one.owner,
+      tool_shed_url: one.shed,
+      tool_panel_section_id: one.section?.id,
+      tool_panel_section_label: one.section?.label,
+      revisions: [...(tools.get(getShedRepositoryKey(one))?.revisions ?? []), one.revision],
     });
   }
   // Write YAML 1.1, which Ephemeris reads and in which more strings need quotes to avoid being numbers.

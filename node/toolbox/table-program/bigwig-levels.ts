@@ -1,9 +1,9 @@
 /** The levels of a bigWig file: the items themselves, and summaries of them for each zoom factor. */
 import { deflateSync } from 'node:zlib';
-import { type Block, type Region, uints } from './bigwig-trees.js';
+import { type BigWigBlock, encodeUintsLE, type Region } from './bigwig-trees.js';
 import { LineWriter } from './lines.js';
 
-export interface Item extends Region {
+export interface BigWigItem extends Region {
   value: number;
 }
 
@@ -17,7 +17,7 @@ const BEDGRAPH_SECTION = 1;
 const ITEM_BYTES = 12;
 const SUMMARY_BYTES = 32;
 
-export class Statistics {
+export class BigWigStatistics {
   bases = 0;
   private min = Number.POSITIVE_INFINITY;
   private max = Number.NEGATIVE_INFINITY;
@@ -39,8 +39,8 @@ export class Statistics {
 }
 
 /** Packs records into blocks, which go to a temporary file. Only the list of blocks stays in memory. */
-export abstract class Level<T extends Region> {
-  readonly blocks: Block[] = [];
+export abstract class BigWigLevel<T extends Region> {
+  readonly blocks: BigWigBlock[] = [];
   recordCount = 0;
   bytes = 0;
   /** Largest uncompressed block size, which bigWig readers use to size their buffer. */
@@ -82,8 +82,8 @@ export abstract class Level<T extends Region> {
   }
 }
 
-export class ItemLevel extends Level<Item> {
-  protected encode(items: Item[], { chrom, start, end }: Region): Buffer {
+export class BigWigDataLevel extends BigWigLevel<BigWigItem> {
+  protected encode(items: BigWigItem[], { chrom, start, end }: Region): Buffer {
     const body = Buffer.alloc(items.length * ITEM_BYTES);
     let at = 0;
     for (const item of items) {
@@ -91,13 +91,17 @@ export class ItemLevel extends Level<Item> {
       at = body.writeUInt32LE(item.end, at);
       at = body.writeFloatLE(item.value, at);
     }
-    return Buffer.concat([uints(4, chrom, start, end, 0, 0), uints(2, BEDGRAPH_SECTION, items.length), body]);
+    return Buffer.concat([
+      encodeUintsLE(4, chrom, start, end, 0, 0),
+      encodeUintsLE(2, BEDGRAPH_SECTION, items.length),
+      body,
+    ]);
   }
 }
 
-type Summary = Region & { statistics: Statistics };
+type Summary = Region & { statistics: BigWigStatistics };
 
-export class ZoomLevel extends Level<Summary> {
+export class ZoomLevel extends BigWigLevel<Summary> {
   private current: Summary | undefined;
 
   /** One summary covers at most `reduction` bases. */
@@ -109,10 +113,10 @@ export class ZoomLevel extends Level<Summary> {
     super(path, settings);
   }
 
-  add({ chrom, start, end, value }: Item): void {
+  add({ chrom, start, end, value }: BigWigItem): void {
     for (let from = start; from < end; ) {
       if (this.current?.chrom !== chrom || from >= this.current.start + this.reduction) {
-        this.current = { chrom, start: from, end: from, statistics: new Statistics() };
+        this.current = { chrom, start: from, end: from, statistics: new BigWigStatistics() };
         this.push(this.current);
       }
       this.current.end = Math.min(end, this.current.start + this.reduction);

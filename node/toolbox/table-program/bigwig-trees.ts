@@ -11,29 +11,32 @@ export interface Region {
   end: number;
 }
 
-export interface Block extends Region {
+export interface BigWigBlock extends Region {
   offset: number;
   size: number;
 }
 
 /** Encodes unsigned little-endian integers of `bytes` bytes each. */
-export function uints(bytes: 2 | 4 | 8, ...values: number[]): Buffer {
+export function encodeUintsLE(bytes: 2 | 4 | 8, ...values: number[]): Buffer {
   const buffer = Buffer.alloc(bytes * values.length);
   for (const [index, value] of values.entries()) buffer.writeUIntLE(value, index * bytes, Math.min(bytes, 6));
   return buffer;
 }
 
 /** Encodes the B+ tree of chromosomes, which must be sorted by name. `offset` is the tree's position in the file. */
-export function chromosomeTree(
+export function encodeChromosomeTree(
   chromosomes: { name: string; length: number }[],
   blockSize: number,
   offset: number,
 ): Buffer {
   const keyBytes = chromosomes.reduce((longest, { name }) => Math.max(longest, name.length), 1);
   const fanOut = Math.min(blockSize, chromosomes.length);
-  const header = Buffer.concat([uints(4, CHROMOSOME_TREE_MAGIC, fanOut, keyBytes, 8), uints(8, chromosomes.length, 0)]);
+  const header = Buffer.concat([
+    encodeUintsLE(4, CHROMOSOME_TREE_MAGIC, fanOut, keyBytes, 8),
+    encodeUintsLE(8, chromosomes.length, 0),
+  ]);
   const key = (first: number) => Buffer.from((chromosomes[first]?.name ?? '').padEnd(keyBytes, '\0'), 'latin1');
-  const values = chromosomes.map(({ length }, id) => uints(4, id, length));
+  const values = chromosomes.map(({ length }, id) => encodeUintsLE(4, id, length));
   return Buffer.concat([header, nodes(values, key, fanOut, offset + header.length)]);
 }
 
@@ -41,19 +44,19 @@ export function chromosomeTree(
  * Encodes the R-tree of data blocks, which must be sorted and disjoint. `offset` is the tree's position, just after the
  * blocks.
  */
-export function blockTree(blocks: Block[], blockSize: number, offset: number): Buffer {
+export function encodeBlockRTree(blocks: BigWigBlock[], blockSize: number, offset: number): Buffer {
   const key = (first: number, last: number) => {
-    const [from, to] = [blocks[first], blocks[last]] as [Block, Block];
-    return uints(4, from.chrom, from.start, to.chrom, to.end);
+    const [from, to] = [blocks[first], blocks[last]] as [BigWigBlock, BigWigBlock];
+    return encodeUintsLE(4, from.chrom, from.start, to.chrom, to.end);
   };
   const header = Buffer.concat([
-    uints(4, BLOCK_TREE_MAGIC, blockSize),
-    uints(8, blocks.length),
+    encodeUintsLE(4, BLOCK_TREE_MAGIC, blockSize),
+    encodeUintsLE(8, blocks.length),
     key(0, blocks.length - 1),
-    uints(8, offset),
-    uints(4, 1, 0),
+    encodeUintsLE(8, offset),
+    encodeUintsLE(4, 1, 0),
   ]);
-  const values = blocks.map((block) => uints(8, block.offset, block.size));
+  const values = blocks.map((block) => encodeUintsLE(8, block.offset, block.size));
   return Buffer.concat([header, nodes(values, key, blockSize, offset + header.length)]);
 }
 
@@ -71,12 +74,14 @@ function nodes(values: Buffer[], key: (first: number, last: number) => Buffer, f
     nextLevel += Math.ceil(count / (width * fanOut)) * nodeBytes(width);
     const slot = (index: number) => [
       key(index * width, Math.min((index + 1) * width, count) - 1),
-      width === 1 ? (values[index] as Buffer) : uints(8, nextLevel + index * nodeBytes(width / fanOut)),
+      width === 1 ? (values[index] as Buffer) : encodeUintsLE(8, nextLevel + index * nodeBytes(width / fanOut)),
     ];
     const slotCount = Math.ceil(count / width);
     for (let first = 0; first < slotCount; first += fanOut) {
       const slots = Array.from({ length: Math.min(fanOut, slotCount - first) }, (_, index) => slot(first + index));
-      written.push(Buffer.concat([uints(2, width === 1 ? 1 : 0, slots.length), ...slots.flat()], nodeBytes(width)));
+      written.push(
+        Buffer.concat([encodeUintsLE(2, width === 1 ? 1 : 0, slots.length), ...slots.flat()], nodeBytes(width)),
+      );
     }
   }
   return Buffer.concat(written);

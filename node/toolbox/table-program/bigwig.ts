@@ -2,9 +2,16 @@
  * Writes bigWig (Kent et al. 2010, doi:10.1093/bioinformatics/btq351) from a sorted bedGraph file in two passes, so that a
  * node needs none of UCSC's programs. Temporary files are made beside the input, in the job's working folder.
  */
-import { type BigWigSettings, type Item, ItemLevel, type Level, Statistics, ZoomLevel } from './bigwig-levels.js';
-import { blockTree, chromosomeTree, type Region, uints } from './bigwig-trees.js';
-import { chunksOf, eachLine, excerpt, type LineWriter } from './lines.js';
+import {
+  BigWigDataLevel,
+  type BigWigItem,
+  type BigWigLevel,
+  type BigWigSettings,
+  BigWigStatistics,
+  ZoomLevel,
+} from './bigwig-levels.js';
+import { encodeBlockRTree, encodeChromosomeTree, encodeUintsLE, type Region } from './bigwig-trees.js';
+import { eachLine, excerpt, type LineWriter, readLineChunks } from './lines.js';
 
 const MAGIC = 0x888ffc26;
 const VERSION = 4;
@@ -22,8 +29,8 @@ export function writeBigWig(
   lengths: ReadonlyMap<string, number>,
   settings: BigWigSettings,
 ): string {
-  const total = new Statistics();
-  const items = new ItemLevel(`${sorted}.items`, settings);
+  const total = new BigWigStatistics();
+  const items = new BigWigDataLevel(`${sorted}.items`, settings);
   const names = eachItem(sorted, (item) => {
     total.add(item.value, item.end - item.start);
     items.push(item);
@@ -36,40 +43,43 @@ export function writeBigWig(
   const totalOffset = HEADER_BYTES + zooms.length * ZOOM_HEADER_BYTES;
   const treeOffset = totalOffset + TOTAL_BYTES;
   const chromosomes = names.map((name) => ({ name, length: lengths.get(name) ?? 0 }));
-  const tree = chromosomeTree(chromosomes, settings.blockSize, treeOffset);
+  const tree = encodeChromosomeTree(chromosomes, settings.blockSize, treeOffset);
   let end = treeOffset + tree.length;
   // Each level is stored as a count, its blocks and their index.
-  const place = ({ path, blocks, bytes }: Level<Region>, count: Buffer) => {
+  const place = ({ path, blocks, bytes }: BigWigLevel<Region>, count: Buffer) => {
     const dataOffset = end;
     const indexOffset = dataOffset + count.length + bytes;
     const moved = blocks.map((block) => ({ ...block, offset: dataOffset + count.length + block.offset }));
-    const index = blockTree(moved, settings.blockSize, indexOffset);
+    const index = encodeBlockRTree(moved, settings.blockSize, indexOffset);
     end = indexOffset + index.length;
-    return { path, count, index, offsets: uints(8, dataOffset, indexOffset) };
+    return { path, count, index, offsets: encodeUintsLE(8, dataOffset, indexOffset) };
   };
-  const data = place(items, uints(8, items.blocks.length));
-  const summaries = zooms.map((zoom) => ({ ...place(zoom, uints(4, zoom.recordCount)), reduction: zoom.reduction }));
+  const data = place(items, encodeUintsLE(8, items.blocks.length));
+  const summaries = zooms.map((zoom) => ({
+    ...place(zoom, encodeUintsLE(4, zoom.recordCount)),
+    reduction: zoom.reduction,
+  }));
   const bufferBytes = settings.compresses ? Math.max(...[items, ...zooms].map((level) => level.blockBytesMax)) : 0;
   const figures = Buffer.alloc(TOTAL_BYTES - 8);
   for (const [index, figure] of total.figures().entries()) figures.writeDoubleLE(figure, index * 8);
 
   const write = (...parts: Buffer[]) => out.write(Buffer.concat(parts).toString('latin1'), '');
-  write(uints(4, MAGIC), uints(2, VERSION, zooms.length), uints(8, treeOffset), data.offsets);
+  write(encodeUintsLE(4, MAGIC), encodeUintsLE(2, VERSION, zooms.length), encodeUintsLE(8, treeOffset), data.offsets);
   // The zeros are fields that only bigBed uses.
-  write(uints(2, 0, 0), uints(8, 0, totalOffset), uints(4, bufferBytes), uints(8, 0));
-  for (const { reduction, offsets } of summaries) write(uints(4, reduction, 0), offsets);
-  write(uints(8, total.bases), figures, tree);
+  write(encodeUintsLE(2, 0, 0), encodeUintsLE(8, 0, totalOffset), encodeUintsLE(4, bufferBytes), encodeUintsLE(8, 0));
+  for (const { reduction, offsets } of summaries) write(encodeUintsLE(4, reduction, 0), offsets);
+  write(encodeUintsLE(8, total.bases), figures, tree);
   for (const { count, path, index } of [data, ...summaries]) {
     write(count);
-    for (const chunk of chunksOf(path)) out.write(chunk, '');
+    for (const chunk of readLineChunks(path)) out.write(chunk, '');
     write(index);
   }
-  write(uints(4, MAGIC));
+  write(encodeUintsLE(4, MAGIC));
   return '';
 }
 
 /** Visits each item of a sorted bedGraph file, and returns the names of the chromosomes that have items. */
-function eachItem(sorted: string, visit: (item: Item) => void): string[] {
+function eachItem(sorted: string, visit: (item: BigWigItem) => void): string[] {
   const names: string[] = [];
   let previousEnd = 0;
   eachLine(sorted, (line) => {

@@ -1,6 +1,6 @@
 /** Trim (`trimmer`) and Convert delimiters (`Convert characters1`), which work on Unicode characters rather than bytes. */
-import { characters } from '../cheetah/text.js';
-import { changeText, eachLine, type LineWriter, SPACE, strip } from './lines.js';
+import { indexByCodePoint } from '../cheetah/text.js';
+import { eachLine, type LineWriter, PYTHON_WHITESPACE, strip, transformByteString } from './lines.js';
 
 interface TrimParameters {
   col: number;
@@ -10,27 +10,42 @@ interface TrimParameters {
   ignore: string[];
 }
 
-export function trim(input: string, out: LineWriter, { col, start, end, fastq, ignore }: TrimParameters): string {
+export function runTrimTool(
+  input: string,
+  out: LineWriter,
+  { col, start, end, fastq, ignore }: TrimParameters,
+): string {
   const ignored = new Set(ignore.map(Number));
   const cut = (text: string) => {
-    const kept = characters(text).slice(start - 1, end === 0 ? undefined : end);
+    const kept = indexByCodePoint(text).slice(start - 1, end === 0 ? undefined : end);
     return typeof kept === 'string' ? kept : kept.join('');
   };
   eachLine(input, (line, number) => {
     // For FASTQ, keep all four lines of a record, and trim quality lines regardless of their first character.
     if (line === '' && (!fastq || number % 2 === 1)) return;
     if (fastq ? number % 2 === 1 : ignored.has(line.charCodeAt(0))) return out.write(line);
-    if (col === 0) return out.write(changeText(line, cut));
+    if (col === 0) return out.write(transformByteString(line, cut));
     const cells = line.split('\t');
     const cell = cells[col - 1];
     if (cell === undefined)
       throw new Error(`Line ${number} has no column ${col}. Remove it, or ignore it by its first character.`);
-    out.write(cells.with(col - 1, changeText(cell, cut)).join('\t'));
+    out.write(cells.with(col - 1, transformByteString(cell, cut)).join('\t'));
   });
   return '';
 }
 
-const DELIMITERS = { s: SPACE, T: '\t', Sp: ' ', Dt: '[.]', C: ',', D: '-', U: '_', P: '[|]', Co: ':', Sc: ';' };
+const DELIMITERS = {
+  s: PYTHON_WHITESPACE,
+  T: '\t',
+  Sp: ' ',
+  Dt: '[.]',
+  C: ',',
+  D: '-',
+  U: '_',
+  P: '[|]',
+  Co: ':',
+  Sc: ';',
+};
 
 export function convertDelimiters(
   input: string,
@@ -39,6 +54,6 @@ export function convertDelimiters(
 ): string {
   const delimiter = new RegExp(DELIMITERS[parameters.convert_from] + (parameters.condense ? '+' : ''), 'g');
   const convert = (text: string) => (parameters.strip ? strip(text) : text).replace(delimiter, '\t');
-  eachLine(input, (line) => out.write(changeText(line, convert)));
+  eachLine(input, (line) => out.write(transformByteString(line, convert)));
   return '';
 }

@@ -1,10 +1,18 @@
 /** Compute (`Add_a_column1`): appends, inserts or replaces columns with the values of expressions. */
-import { floatText } from '../cheetah/decimal.js';
+import { formatPythonFloat } from '../cheetah/decimal.js';
 import { PythonError, typeError } from '../cheetah/errors.js';
-import { define } from '../cheetah/functions.js';
+import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/text.js';
-import { Float, numeric, type Value } from '../cheetah/values.js';
-import { decode, eachLine, encode, excerpt, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { Float, type PyValue, toJsNumber } from '../cheetah/values.js';
+import {
+  decodeByteString,
+  eachLine,
+  encodeByteString,
+  excerpt,
+  InvalidLines,
+  isBlankOrComment,
+  type LineWriter,
+} from './lines.js';
 import { cellValue, RowExpression } from './row-expression.js';
 
 interface Operation {
@@ -29,13 +37,13 @@ interface Step extends Operation {
   width: number;
 }
 
-const FORMAT_POSITIONAL = define('format_float_positional', 'x', ([given = null]) => {
-  const number = numeric(given);
+const FORMAT_POSITIONAL = defineBuiltin('format_float_positional', 'x', ([given = null]) => {
+  const number = toJsNumber(given);
   if (number === undefined) throw typeError('must be a real number');
   return positional(Number(number));
 });
 
-export function compute(
+export function runComputeTool(
   input: string,
   out: LineWriter,
   parameters: ComputeParameters,
@@ -50,7 +58,7 @@ export function compute(
 
   const computeLine = (line: string, number: number) => {
     const cells = line.split('\t');
-    const values = cells.length === types.length ? typedCells(cells, types, number) : cells.map(decode);
+    const values = cells.length === types.length ? typedCells(cells, types, number) : cells.map(decodeByteString);
     for (const step of steps) {
       let value = evaluate(step, values);
       if (value instanceof PythonError) {
@@ -68,7 +76,7 @@ export function compute(
         value = replacement ?? '';
       }
       place(step, values, value);
-      place(step, cells, encode(cellText(value, isPositional)));
+      place(step, cells, encodeByteString(cellText(value, isPositional)));
     }
     out.write(cells.join('\t'));
     computed += 1;
@@ -101,14 +109,14 @@ function header(line: string, steps: readonly Step[]): string {
   for (const step of steps) {
     const name = step.new_column_name?.trimEnd();
     if (!name) throw new Error(`The table has a header, so the column for "${step.cond}" needs a name.`);
-    place(step, names, encode(name));
+    place(step, names, encodeByteString(name));
   }
   return names.join('\t');
 }
 
-function typedCells(cells: readonly string[], types: readonly string[], number: number): Value[] {
+function typedCells(cells: readonly string[], types: readonly string[], number: number): PyValue[] {
   return cells.map((cell, index) => {
-    if (types[index] === 'list') return cell.split(',').map((item) => decode(item).replace(/^ +| +$/g, ''));
+    if (types[index] === 'list') return cell.split(',').map((item) => decodeByteString(item).replace(/^ +| +$/g, ''));
     const value = cellValue(cell, types[index]);
     if (value !== undefined) return value;
     throw new Error(
@@ -117,7 +125,7 @@ function typedCells(cells: readonly string[], types: readonly string[], number: 
   });
 }
 
-function evaluate({ expression, width }: Step, values: readonly Value[]): Value | PythonError {
+function evaluate({ expression, width }: Step, values: readonly PyValue[]): PyValue | PythonError {
   if (values.length !== width) return typeError(`the line has ${values.length} columns instead of ${width}`);
   for (const use of expression.uses) use.value = values[use.column - 1];
   return expression.evaluate();
@@ -131,14 +139,14 @@ function place<T>({ add_column: { mode, pos } }: Operation, row: T[], value: T):
   row.splice(index, mode === 'R' ? 1 : 0, value);
 }
 
-function cellText(value: Value, isPositional: boolean): string {
+function cellText(value: PyValue, isPositional: boolean): string {
   if (Array.isArray(value)) return value.map((item) => cellText(item, isPositional)).join(',');
   return isPositional && value instanceof Float ? positional(value.value) : str(value);
 }
 
 /** Formats a float with the shortest digits and no exponent. As in NumPy, an integer ends with a decimal point. */
 function positional(value: number): string {
-  if (!Number.isFinite(value)) return floatText(value);
+  if (!Number.isFinite(value)) return formatPythonFloat(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   const [mantissa = '', exponent] = Math.abs(value).toExponential().split('e');
   const digits = mantissa.replace('.', '');

@@ -1,7 +1,7 @@
 /** Filter (`Filter1`): keeps the lines for which a condition is true. */
 import { PythonError } from '../cheetah/errors.js';
-import { truth } from '../cheetah/values.js';
-import { cellOf, eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { isTruthy } from '../cheetah/values.js';
+import { eachLine, getTabularCell, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
 import { RowExpression } from './row-expression.js';
 
 /** Old workflows store a condition with Galaxy's escapes, such as `__gt__`. */
@@ -9,7 +9,7 @@ const ESCAPES = new Map(
   Object.entries({ lt: '<', le: '<=', eq: '==', ne: '!=', gt: '>', ge: '>=', sq: "'", dq: '"', ob: '[', cb: ']' }),
 );
 
-export function filter(
+export function runFilterTool(
   input: string,
   out: LineWriter,
   parameters: { cond: string; header_lines: number },
@@ -24,13 +24,13 @@ export function filter(
   let comments = 0;
 
   const matches = (line: string, number: number) => {
-    hasColumns ||= cellOf(line, lastColumn) !== undefined;
+    hasColumns ||= getTabularCell(line, lastColumn) !== undefined;
     let result = condition.evaluateLine(line, types);
     // Retry with per-cell types: in `c2>c3`, only the TypeError reveals that a text column is compared with a numeric
     // one.
     if (result instanceof PythonError && result.type === 'TypeError')
       result = condition.evaluateLine(line, types, true);
-    if (!(result instanceof PythonError)) return truth(result);
+    if (!(result instanceof PythonError)) return isTruthy(result);
     invalid.add(number, line, result.reason);
     return false;
   };

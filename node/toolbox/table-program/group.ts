@@ -1,7 +1,16 @@
 /** Group (`Grouping1`): aggregates the lines of a sorted table. It holds the values of one group at a time. */
 import { randomInt } from 'node:crypto';
-import { cellOf, changeText, eachLine, excerpt, LineReader, type LineWriter, strip } from './lines.js';
-import { floatIn, inFull, NumberList, quantile, roundToEven, significant, standardDeviation, sum } from './numbers.js';
+import { eachLine, excerpt, getTabularCell, LineReader, type LineWriter, strip, transformByteString } from './lines.js';
+import {
+  formatFullPrecision,
+  formatSignificantDigits,
+  NumberList,
+  parseFloatCell,
+  quantile,
+  roundToEven,
+  standardDeviation,
+  sum,
+} from './numbers.js';
 
 interface Operation {
   type: string;
@@ -31,14 +40,14 @@ const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|err
  * Groups and aggregates a sorted table. `args`: the unsorted file, the key column, 1 to ignore case, the codes of
  * ignored first characters, then the operations.
  */
-export function group(sorted: string, out: LineWriter, args: readonly string[]): string {
+export function runGroupTool(sorted: string, out: LineWriter, args: readonly string[]): string {
   const [unsorted = '', keyColumn, ignoreCase, ignoredCodes = '', ...specifications] = args;
   const groupColumn = Number(keyColumn);
   const ignored = new Set(ignoredCodes.split(',').map(Number));
   const isIgnored = (line: string) => line === '' || ignored.has(line.charCodeAt(0));
   const keyOf = (line: string) => {
     const key = requiredCell(line, groupColumn);
-    return ignoreCase === '1' ? changeText(key, (text) => text.toLowerCase()) : key;
+    return ignoreCase === '1' ? transformByteString(key, (text) => text.toLowerCase()) : key;
   };
   const operations = specifications.map(parseOperation);
   const aggregates = operations.map((operation) => ({ column: operation.column, aggregate: aggregateOf(operation) }));
@@ -76,7 +85,7 @@ export function group(sorted: string, out: LineWriter, args: readonly string[]):
 
 function parseOperation(specification: string): Operation {
   const [type = '', column, rounds, fallback = ''] = specification.split(',');
-  return { type, column: Number(column), rounds: rounds === 'yes', fallback: floatIn(fallback) };
+  return { type, column: Number(column), rounds: rounds === 'yes', fallback: parseFloatCell(fallback) };
 }
 
 /** Detects a header: a first line with a title in every column where a calculation requires a number. */
@@ -96,11 +105,11 @@ function headerOf(path: string, operations: readonly Operation[], isIgnored: (li
  * instead.
  */
 function isTitle(cell: string): boolean {
-  return floatIn(cell) === undefined && !MISSING_VALUE.test(cell) && /^\D*?[a-z]/i.test(cell);
+  return parseFloatCell(cell) === undefined && !MISSING_VALUE.test(cell) && /^\D*?[a-z]/i.test(cell);
 }
 
 function requiredCell(line: string, column: number): string {
-  const cell = cellOf(line, column);
+  const cell = getTabularCell(line, column);
   if (cell !== undefined) return cell;
   throw new Error(`The line ${excerpt(line)} has no column ${column}. Remove it, or ignore it by its first character.`);
 }
@@ -125,14 +134,14 @@ function aggregateOf(operation: Operation): Aggregate {
     case 'cat':
       return folding(
         () => '',
-        (all, cell) => `${all},${changeText(cell, strip)}`,
+        (all, cell) => `${all},${transformByteString(cell, strip)}`,
         (all) => all.slice(1),
       );
     case 'random':
       return folding(
         () => ({ seen: 0, chosen: '' }),
         ({ seen, chosen }, cell) => ({ seen: seen + 1, chosen: randomInt(seen + 1) === 0 ? cell : chosen }),
-        ({ chosen }) => changeText(chosen, strip),
+        ({ chosen }) => transformByteString(chosen, strip),
       );
     case 'unique':
       return counting((counts) => String(counts.size));
@@ -155,7 +164,7 @@ function calculating(
   const values = new NumberList();
   return {
     add(cell) {
-      const value = floatIn(cell) ?? floatIn(changeText(cell, strip)) ?? fallback;
+      const value = parseFloatCell(cell) ?? parseFloatCell(transformByteString(cell, strip)) ?? fallback;
       if (value === undefined) throw notNumeric(cell, column);
       values.add(value);
     },
@@ -163,14 +172,14 @@ function calculating(
       const result = calculate(values.take());
       if (rounds && Number.isFinite(result)) return String(BigInt(roundToEven(result)));
       // Print sums and order statistics in full: Galaxy's six digits would change a count or a coordinate.
-      return type === 'mean' || type === 'std' ? significant(result) : inFull(result);
+      return type === 'mean' || type === 'std' ? formatSignificantDigits(result) : formatFullPrecision(result);
     },
   };
 }
 
 function counting(print: (counts: Map<string, number>) => string): Aggregate {
   const add = (counts: Map<string, number>, cell: string) => {
-    const value = changeText(cell, strip);
+    const value = transformByteString(cell, strip);
     return counts.set(value, (counts.get(value) ?? 0) + 1);
   };
   return folding(() => new Map(), add, print);

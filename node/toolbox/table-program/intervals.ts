@@ -1,16 +1,16 @@
 /** Converts between the text formats of genomic intervals: interval, BED and GFF. */
-import { intervalColumns } from '../../formats/datatypes/interval-columns.js';
-import { chunksOf, eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
-import { floatIn, integerIn } from './numbers.js';
+import { detectIntervalColumns } from '../../formats/datatypes/interval-columns.js';
+import { eachLine, InvalidLines, isBlankOrComment, type LineWriter, readLineChunks } from './lines.js';
+import { parseFloatCell, parseIntegerCell } from './numbers.js';
 
 type Row = (string | number)[];
 
-const isInteger = (cell: string) => integerIn(cell) !== undefined;
+const isInteger = (cell: string) => parseIntegerCell(cell) !== undefined;
 const isIntegerList = (cell: string) => cell === ',' || cell.replace(/,$/, '').split(',').every(isInteger);
 const isDataLine = (line: string) => !isBlankOrComment(line) && !/^(?:track|browser) /.test(line);
 const isAnything = () => true;
 /** Parses a coordinate. Returns NaN if the cell is missing or not an integer. */
-const position = (cell = '') => Number(integerIn(cell));
+const position = (cell = '') => Number(parseIntegerCell(cell));
 const strandOf = (cell: string | undefined) => (cell === '-' ? '-' : '+');
 
 /** The checks of a strict BED file, one for each of its twelve columns. */
@@ -19,7 +19,7 @@ const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
   isAnything,
   isAnything,
   isAnything,
-  (score) => floatIn(score) !== undefined,
+  (score) => parseFloatCell(score) !== undefined,
   (strand) => strand === '+' || strand === '-',
   isInteger,
   isInteger,
@@ -56,7 +56,8 @@ function convertLines(
  */
 export function intervalToBed(input: string, out: LineWriter, from: string, to: string, columns: number[]): string {
   // An interval dataset that 0.2.0 stored has no column settings, so they are detected here.
-  const detected = from === 'interval' && !columns[0] ? intervalColumns(chunksOf(input).next().value ?? '') : {};
+  const detected =
+    from === 'interval' && !columns[0] ? detectIntervalColumns(readLineChunks(input).next().value ?? '') : {};
   const usual = [
     detected.chromCol ?? 1,
     detected.startCol ?? 2,

@@ -1,5 +1,5 @@
 /** A block of consecutive lines of a table, indexed by one column. Flat buffers keep its memory fixed and small. */
-import { cellOf, type LineReader } from './lines.js';
+import { getTabularCell, type LineReader } from './lines.js';
 
 const BYTES_MAX = 96 * 1024 * 1024;
 const LINES_MAX = 3_000_000;
@@ -34,7 +34,7 @@ export class JoinBlock {
         this.bytes = Buffer.allocUnsafe(line.length);
       }
       reader.read();
-      const key = cellOf(line, this.column);
+      const key = getTabularCell(line, this.column);
       if (!key) continue;
       size += this.bytes.write(line, size, 'latin1');
       count += 1;
@@ -56,7 +56,7 @@ export class JoinBlock {
     for (let number = this.chains[hash & (this.chains.length - 1)]; number; number = this.nextInChain[number]) {
       if (this.hashes[number] !== hash) continue;
       const line = this.bytes.toString('latin1', this.ends[number - 1], this.ends[number]);
-      if (cellOf(line, this.column) === key) visit(line);
+      if (getTabularCell(line, this.column) === key) visit(line);
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { join as joinPath } from 'node:path';
 import { JoinBlock } from './join-block.js';
-import { cellOf, eachLine, encode, LineReader, LineWriter } from './lines.js';
+import { eachLine, encodeByteString, getTabularCell, LineReader, LineWriter } from './lines.js';
 
 export interface JoinParameters {
   field1: [number];
@@ -23,7 +23,7 @@ export interface JoinParameters {
 }
 
 /** Joins two tables on a key column. `widths` holds their column counts from the dataset metadata. */
-export function join(
+export function runJoinTool(
   [first, second]: [string, string],
   out: LineWriter,
   parameters: JoinParameters,
@@ -40,7 +40,7 @@ export function join(
     const path = joinPath(folder, `matches-${saved.length}`);
     const matches = new LineWriter(path);
     eachLine(first, (line, number) => {
-      const key = cellOf(line, column);
+      const key = getTabularCell(line, column);
       if (key && !isHeader(number)) block.eachMatch(key, (match) => matches.write(`${number}\n${match}`));
     });
     matches.close();
@@ -52,7 +52,7 @@ export function join(
   const absentMatch = fill2.map((value) => `\t${value}`).join('');
   eachLine(first, (line, number) => {
     if (isHeader(number)) return out.write(`${line}\t${secondHeader}`);
-    const key = cellOf(line, column);
+    const key = getTabularCell(line, column);
     let isJoined = false;
     const write = (match: string) => {
       out.write(fillsAll ? `${filled(line, fill1)}\t${filled(match, fill2)}` : `${line}\t${match}`);
@@ -91,7 +91,7 @@ function fillValues(parameters: JoinParameters, [width1, width2]: readonly numbe
   const second = new Array<string | null | undefined>(width2 || 0).fill(fill.fill_value);
   for (const one of fill.column_fill1 ?? []) first[one.column_number1[0] - 1] = one.fill_value1;
   for (const one of fill.column_fill2 ?? []) second[one.column_number2[0] - 1] = one.fill_value2;
-  const encoded = (values: typeof first) => Array.from(values, (value) => encode(value ?? ''));
+  const encoded = (values: typeof first) => Array.from(values, (value) => encodeByteString(value ?? ''));
   return [encoded(first), encoded(second)];
 }
 

@@ -9,11 +9,12 @@ const CHUNK_BYTES = 64 * 1024;
 const EXCERPT_CHARS = 200;
 const NON_ASCII = /[\u0080-\uffff]/;
 /** Python's white space, as a character class. */
-export const SPACE = '[\\t-\\r\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
-const IS_SPACE = new RegExp(SPACE);
+export const PYTHON_WHITESPACE =
+  '[\\t-\\r\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
+const IS_SPACE = new RegExp(PYTHON_WHITESPACE);
 
 /** Yields pieces of a file that end with a line feed, except perhaps the last. */
-export function* chunksOf(path: string): Generator<string, void> {
+export function* readLineChunks(path: string): Generator<string, void> {
   const file = openSync(path, 'r');
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
   let rest = '';
@@ -38,7 +39,7 @@ export class LineReader {
   private position = 0;
 
   constructor(path: string) {
-    this.chunks = chunksOf(path);
+    this.chunks = readLineChunks(path);
   }
 
   peek(): string | undefined {
@@ -93,7 +94,7 @@ export class LineWriter {
 }
 
 /** The cell in a column, counted from 1, found without splitting the whole line. */
-export function cellOf(line: string, column: number): string | undefined {
+export function getTabularCell(line: string, column: number): string | undefined {
   let start = 0;
   for (let skipped = 1; skipped < column; skipped++) {
     start = line.indexOf('\t', start) + 1;
@@ -108,20 +109,20 @@ export function isBlankOrComment(line: string): boolean {
 }
 
 /** Decodes a byte string as UTF-8, or as Latin-1 if it is not valid UTF-8. */
-export function decode(bytes: string): string {
+export function decodeByteString(bytes: string): string {
   if (!NON_ASCII.test(bytes)) return bytes;
   const buffer = Buffer.from(bytes, 'latin1');
   return isUtf8(buffer) ? buffer.toString() : bytes;
 }
 
-export function encode(text: string): string {
+export function encodeByteString(text: string): string {
   return NON_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
 }
 
 /** Applies a text transformation to a byte string, preserving its encoding. */
-export function changeText(bytes: string, change: (text: string) => string): string {
-  const text = decode(bytes);
-  return text === bytes ? change(text) : encode(change(text));
+export function transformByteString(bytes: string, change: (text: string) => string): string {
+  const text = decodeByteString(bytes);
+  return text === bytes ? change(text) : encodeByteString(change(text));
 }
 
 export function strip(text: string): string {
@@ -134,7 +135,7 @@ export function strip(text: string): string {
 
 /** A line or cell, quoted for a message. */
 export function excerpt(bytes: string): string {
-  const text = decode(bytes);
+  const text = decodeByteString(bytes);
   return `"${text.length > EXCERPT_CHARS ? `${text.slice(0, EXCERPT_CHARS)}…` : text}"`;
 }
 

@@ -1,33 +1,33 @@
 /** Reads, adds and prints the numbers of a table. */
-import { floatText, generalText } from '../cheetah/decimal.js';
+import { formatFloatGeneral, formatPythonFloat } from '../cheetah/decimal.js';
 import { parseFloatText, parseInteger } from '../cheetah/numbers.js';
 
 const SHORT_INTEGER = /^-?\d{1,15}$/;
 const PLAIN_FLOAT = /^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/;
 
 /** Python's `int()`, with a fast path for the usual spelling. Adding 0 turns -0 into 0. */
-export function integerIn(cell: string): number | bigint | undefined {
+export function parseIntegerCell(cell: string): number | bigint | undefined {
   return SHORT_INTEGER.test(cell) ? Number(cell) + 0 : parseInteger(cell, 10);
 }
 
 /** Python's `float()`, with a fast path for the usual spelling. */
-export function floatIn(cell: string): number | undefined {
+export function parseFloatCell(cell: string): number | undefined {
   return PLAIN_FLOAT.test(cell) ? Number(cell) : parseFloatText(cell)?.value;
 }
 
 /** Formats a number like C's `%g`. */
-export function significant(value: number, digits = 6): string {
-  if (!Number.isFinite(value)) return floatText(value);
+export function formatSignificantDigits(value: number, digits = 6): string {
+  if (!Number.isFinite(value)) return formatPythonFloat(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   const size = Math.abs(value);
   const shortest = String(size);
   const needsNoRounding = shortest.length <= digits && size >= 1e-4 && !shortest.includes('e');
-  return sign + (needsNoRounding ? shortest : generalText(size, digits));
+  return sign + (needsNoRounding ? shortest : formatFloatGeneral(size, digits));
 }
 
 /** Formats a number with all digits of an integer, or 14 significant digits otherwise, which hides rounding errors. */
-export function inFull(value: number): string {
-  return significant(value, Number.isSafeInteger(value) ? 16 : 14);
+export function formatFullPrecision(value: number): string {
+  return formatSignificantDigits(value, Number.isSafeInteger(value) ? 16 : 14);
 }
 
 export function roundToEven(value: number): number {

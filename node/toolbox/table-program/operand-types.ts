@@ -3,7 +3,7 @@
  * every line, so reading it as the needed type changes no result that Python could have given. Pure.
  */
 import type { Expression } from '../cheetah/syntax.js';
-import { numeric } from '../cheetah/values.js';
+import { toJsNumber } from '../cheetah/values.js';
 
 export type OperandType = 'text' | 'number';
 
@@ -42,7 +42,7 @@ function isCalculation(node: Expression): boolean {
 }
 
 function isLiteralNumber(node: Expression): boolean {
-  return node.kind === 'literal' && numeric(node.value) !== undefined;
+  return node.kind === 'literal' && toJsNumber(node.value) !== undefined;
 }
 
 function isNumber(node: Expression): boolean {

@@ -2,12 +2,12 @@
  * Select random lines (`random_lines1`). A seed must select the same lines as in Galaxy, so the three ways of drawing and
  * the sizes at which each applies are fixed.
  */
-import { chunksOf, type LineWriter } from './lines.js';
+import { type LineWriter, readLineChunks } from './lines.js';
 import { MersenneTwister } from './mersenne-twister.js';
 
 export function randomLines(input: string, out: LineWriter, wanted: number, seed: string): string {
   let total = 0;
-  for (const chunk of chunksOf(input)) total += linesWithEnds(chunk).length;
+  for (const chunk of readLineChunks(input)) total += linesWithEnds(chunk).length;
   if (wanted > total) throw new Error(`Cannot select ${wanted} lines, because the dataset has only ${total}.`);
   const random = new MersenneTwister(BigInt(Array.from(seed, (character) => character.codePointAt(0)).join('')));
   const poolMax = 21 + (wanted > 5 ? 4 ** Math.ceil(Math.log2(wanted * 3) / 2) : 0);
@@ -15,7 +15,7 @@ export function randomLines(input: string, out: LineWriter, wanted: number, seed
   const chosen = new Uint8Array(total);
   draw(chosen, wanted, random);
   let index = 0;
-  for (const chunk of chunksOf(input)) {
+  for (const chunk of readLineChunks(input)) {
     for (const line of linesWithEnds(chunk)) if (chosen[index++]) out.write(line, '');
   }
   return `Kept ${wanted} of ${total} total lines.`;

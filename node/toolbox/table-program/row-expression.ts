@@ -2,49 +2,49 @@
  * A user's Python expression over the columns c1, c2, … of one line. It runs in the bounded interpreter of the templates,
  * which generates no code and reaches nothing but the values that it is given.
  */
-import { type Eval, ExpressionCompiler } from '../cheetah/compile-expression.js';
-import { Fault, PythonError, valueError } from '../cheetah/errors.js';
-import { type Frame, Machine } from '../cheetah/machine.js';
-import { methodOf } from '../cheetah/methods.js';
-import { MATH } from '../cheetah/module-math.js';
+import { type ExpressionClosure, ExpressionCompiler } from '../cheetah/compile-expression.js';
+import { InterpreterError, PythonError, valueError } from '../cheetah/errors.js';
+import { type Frame, InterpreterState } from '../cheetah/machine.js';
+import { getBoundMethod } from '../cheetah/methods.js';
+import { MATH_MODULE } from '../cheetah/module-math.js';
 import type { Expression } from '../cheetah/syntax.js';
 import { DEFAULT_LIMITS, parseExpression } from '../cheetah/template.js';
-import { Float, type Value } from '../cheetah/values.js';
-import { cellOf, decode, excerpt } from './lines.js';
-import { floatIn, integerIn } from './numbers.js';
+import { Float, type PyValue } from '../cheetah/values.js';
+import { decodeByteString, excerpt, getTabularCell } from './lines.js';
+import { parseFloatCell, parseIntegerCell } from './numbers.js';
 import { equalityOperands, numberOperands, type OperandType, textOperands } from './operand-types.js';
 
 const BUILTINS = new Set(
   `abs all any bin bool chr divmod float format hex int len list map max min oct ord pow range reversed round set sorted
    str sum type True False None`.split(/\s+/),
 );
-const MATH_FUNCTIONS = MATH.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
+const MATH_FUNCTIONS = MATH_MODULE.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
 /** Interpreter limits per line. A cell may hold a whole sequence, so values may be longer than in a template. */
 const LIMITS = { ...DEFAULT_LIMITS, valueUnitsMax: 16_000_000 };
 
 /** One reference to a column in an expression. The caller sets `value` before each evaluation. */
-export interface ColumnUse {
+export interface ColumnReference {
   column: number;
   needs: OperandType | undefined;
   /** The type of the literals that this use is tested for equality with. */
   equals: OperandType | undefined;
-  value: Value | undefined;
+  value: PyValue | undefined;
 }
 
 export class RowExpression {
-  readonly uses: ColumnUse[];
+  readonly uses: ColumnReference[];
   private readonly frame: Frame;
-  private readonly run: Eval;
+  private readonly run: ExpressionClosure;
 
-  constructor(source: string, functions: Iterable<readonly [string, Value]> = []) {
+  constructor(source: string, functions: Iterable<readonly [string, PyValue]> = []) {
     const names = new Map([...MATH_FUNCTIONS, ...functions]);
-    const machine = new Machine(names, { limits: LIMITS, python: 3, bareNames: true });
+    const machine = new InterpreterState(names, { limits: LIMITS, python: 3, bareNames: true });
     const compiler = new RowCompiler(machine);
     try {
       this.run = compiler.compile(parseExpression(source.trim(), 3));
       compiler.checkNames();
     } catch (error) {
-      if (!(error instanceof Fault)) throw error;
+      if (!(error instanceof InterpreterError)) throw error;
       const reason = error.fault === 'unsupported' ? `${error.reason} is not known` : error.reason;
       throw new Error(`The expression cannot be used: ${reason}. The tool's help describes the syntax.`);
     }
@@ -59,13 +59,14 @@ export class RowExpression {
    * Evaluates the expression. A Python exception affects one line and is returned; an exceeded limit throws and fails
    * the job.
    */
-  evaluate(): Value | PythonError {
+  evaluate(): PyValue | PythonError {
     this.frame.machine.resetCounts();
     try {
       return this.run(this.frame);
     } catch (error) {
       if (error instanceof PythonError) return error;
-      if (error instanceof Fault) throw new Error(`The expression cannot be used: it needs ${error.reason}.`);
+      if (error instanceof InterpreterError)
+        throw new Error(`The expression cannot be used: it needs ${error.reason}.`);
       throw error;
     }
   }
@@ -74,9 +75,9 @@ export class RowExpression {
    * Evaluates the expression for a line with the given column types. With `byCell`, types are inferred per cell, except
    * in comparisons with text.
    */
-  evaluateLine(line: string, types: readonly string[], byCell = false): Value | PythonError {
+  evaluateLine(line: string, types: readonly string[], byCell = false): PyValue | PythonError {
     for (const use of this.uses) {
-      const cell = cellOf(line, use.column);
+      const cell = getTabularCell(line, use.column);
       if (cell === undefined) return valueError(`there is no column ${use.column}`);
       use.value = cellValue(cell, typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]));
       if (use.value === undefined) return valueError(`${excerpt(cell)} is not a number`);
@@ -88,7 +89,7 @@ export class RowExpression {
 /**
  * Chooses the type to parse a cell as. A single "." makes a whole column text, yet `c2>5` must still see its numbers.
  */
-function typeFor({ needs }: ColumnUse, declared: string | undefined): string | undefined {
+function typeFor({ needs }: ColumnReference, declared: string | undefined): string | undefined {
   if (needs === 'text') return 'str';
   return needs === 'number' && (declared === 'str' || declared === 'list') ? undefined : declared;
 }
@@ -97,13 +98,13 @@ function typeFor({ needs }: ColumnUse, declared: string | undefined): string | u
  * Parses a cell as the column type, or infers it if undefined. An `int` column may contain floats, since types are
  * sampled.
  */
-export function cellValue(cell: string, type: string | undefined): Value | undefined {
-  if (type === 'str' || type === 'list') return decode(cell);
-  const whole = type === 'float' ? undefined : integerIn(cell);
+export function cellValue(cell: string, type: string | undefined): PyValue | undefined {
+  if (type === 'str' || type === 'list') return decodeByteString(cell);
+  const whole = type === 'float' ? undefined : parseIntegerCell(cell);
   if (whole !== undefined) return whole;
-  const number = floatIn(cell);
+  const number = parseFloatCell(cell);
   if (number !== undefined) return new Float(number);
-  return type === 'int' || type === 'float' ? undefined : decode(cell);
+  return type === 'int' || type === 'float' ? undefined : decodeByteString(cell);
 }
 
 /**
@@ -111,17 +112,17 @@ export function cellValue(cell: string, type: string | undefined): Value | undef
  * output.
  */
 class RowCompiler extends ExpressionCompiler {
-  readonly uses: ColumnUse[] = [];
+  readonly uses: ColumnReference[] = [];
   private readonly needs = new Map<Expression, OperandType>();
   private readonly equals = new Map<Expression, OperandType>();
   private readonly read = new Set<string>();
   private readonly loopVariables = new Set<string>();
 
-  constructor(private readonly machine: Machine) {
+  constructor(private readonly machine: InterpreterState) {
     super(3, new Map());
   }
 
-  override compile(node: Expression): Eval {
+  override compile(node: Expression): ExpressionClosure {
     for (const operand of textOperands(node)) this.needs.set(operand, 'text');
     for (const operand of numberOperands(node, this.needs.get(node))) this.needs.set(operand, 'number');
     for (const [operand, type] of equalityOperands(node)) this.equals.set(operand, type);
@@ -129,8 +130,9 @@ class RowCompiler extends ExpressionCompiler {
       if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, node);
       this.read.add(node.name);
     } else if (node.kind === 'attribute') {
-      const isMethod = methodOf('', node.name, this.machine) ?? methodOf([], node.name, this.machine);
-      if (!isMethod || node.name.startsWith('_')) throw new Fault('unsupported', `the method "${node.name}"`);
+      const isMethod = getBoundMethod('', node.name, this.machine) ?? getBoundMethod([], node.name, this.machine);
+      if (!isMethod || node.name.startsWith('_'))
+        throw new InterpreterError('unsupported', `the method "${node.name}"`);
     } else if (node.kind === 'comprehension') {
       for (const { target } of node.clauses) if (target.kind === 'name') this.loopVariables.add(target.name);
     }
@@ -140,12 +142,15 @@ class RowCompiler extends ExpressionCompiler {
   checkNames(): void {
     for (const name of this.read) {
       if (BUILTINS.has(name) || this.machine.names.has(name) || this.loopVariables.has(name)) continue;
-      throw new Fault('missing', `the name "${name}" is not known; columns are c1, c2, …, and text needs quotes`);
+      throw new InterpreterError(
+        'missing',
+        `the name "${name}" is not known; columns are c1, c2, …, and text needs quotes`,
+      );
     }
   }
 
-  private column(name: string, node: Expression): Eval {
-    const use: ColumnUse = {
+  private column(name: string, node: Expression): ExpressionClosure {
+    const use: ColumnReference = {
       column: Number(name.slice(1)),
       needs: this.needs.get(node),
       equals: this.equals.get(node),

@@ -1,8 +1,15 @@
 /** Summary Statistics (`Summary_Statistics1`). Galaxy evaluates the expression in R, so R's spellings are accepted. */
 import { PythonError, typeError } from '../cheetah/errors.js';
-import { Callable, Float, numeric, type Value } from '../cheetah/values.js';
+import { Callable, Float, type PyValue, toJsNumber } from '../cheetah/values.js';
 import { eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
-import { inFull, NumberList, quantile, significant, standardDeviation, sum } from './numbers.js';
+import {
+  formatFullPrecision,
+  formatSignificantDigits,
+  NumberList,
+  quantile,
+  standardDeviation,
+  sum,
+} from './numbers.js';
 import { RowExpression } from './row-expression.js';
 
 const NAMED_AS_IN_JAVASCRIPT = [
@@ -30,21 +37,21 @@ const R_FUNCTIONS = [
   rFunction('ceiling', Math.ceil),
   rFunction('log', (x, base = Math.E) => Math.log(x) / Math.log(base)),
   rFunction('signif', (x, digits = 6) =>
-    Number.isFinite(x) ? Number(significant(x, Math.min(22, Math.max(1, Math.round(digits))))) : x,
+    Number.isFinite(x) ? Number(formatSignificantDigits(x, Math.min(22, Math.max(1, Math.round(digits))))) : x,
   ),
 ];
 
 /** Defines an R maths function, which returns infinity or NaN out of range instead of raising as Python does. */
-function rFunction(name: string, body: (...numbers: number[]) => number): [string, Value] {
+function rFunction(name: string, body: (...numbers: number[]) => number): [string, PyValue] {
   const callable = new Callable(name, ({ positional, named }) => {
-    const numbers = positional.map(numeric);
+    const numbers = positional.map(toJsNumber);
     if (named.size > 0 || numbers.includes(undefined)) throw typeError(`${name}() takes only numbers`);
     return new Float(body(...numbers.map(Number)));
   });
   return [name, callable];
 }
 
-export function summarize(input: string, out: LineWriter, { cond }: { cond: string }): string {
+export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond }: { cond: string }): string {
   const source = cond.replace(/'[^']*'|"[^"]*"|\^/g, (token) => (token === '^' ? '**' : token));
   const expression = new RowExpression(source, R_FUNCTIONS);
   const list = new NumberList();
@@ -53,7 +60,7 @@ export function summarize(input: string, out: LineWriter, { cond }: { cond: stri
     if (isBlankOrComment(line)) return;
     const result = expression.evaluateLine(line, []);
     if (result instanceof PythonError) return invalid.add(number, line, result.reason);
-    const value = Number(numeric(result));
+    const value = Number(toJsNumber(result));
     if (Number.isNaN(value)) invalid.add(number, line, 'the result is not a number');
     else list.add(value);
   });
@@ -62,8 +69,10 @@ export function summarize(input: string, out: LineWriter, { cond }: { cond: stri
   if (count === 0) throw new Error(`The expression did not give a number for any line.${invalid.report()}`);
   const total = sum(values);
   const quartiles = [0, 0.25, 0.5, 0.75, 1].map((fraction) => quantile(values, fraction));
-  const estimates = [total / count, standardDeviation(values, count - 1)].map((value) => significant(value));
+  const estimates = [total / count, standardDeviation(values, count - 1)].map((value) =>
+    formatSignificantDigits(value),
+  );
   out.write('#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%');
-  out.write([inFull(total), ...estimates, ...quartiles.map(inFull)].join('\t'));
+  out.write([formatFullPrecision(total), ...estimates, ...quartiles.map(formatFullPrecision)].join('\t'));
   return `Summary of ${count} ${count === 1 ? 'value' : 'values'}.${invalid.report()}`;
 }

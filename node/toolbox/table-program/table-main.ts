@@ -6,16 +6,16 @@
 import { readFileSync } from 'node:fs';
 import { bgzip } from './bgzf.js';
 import { writeBigWig } from './bigwig.js';
-import { convertDelimiters, trim } from './characters.js';
-import { compute } from './compute.js';
-import { filter } from './filter.js';
-import { group } from './group.js';
+import { convertDelimiters, runTrimTool } from './characters.js';
+import { runComputeTool } from './compute.js';
+import { runFilterTool } from './filter.js';
+import { runGroupTool } from './group.js';
 import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
-import { join } from './join.js';
+import { runJoinTool } from './join.js';
 import { LineWriter } from './lines.js';
 import { randomLines } from './random-lines.js';
-import { summarize } from './summary.js';
-import { readLengths, wiggleToBedGraph } from './wiggle.js';
+import { runSummaryStatisticsTool } from './summary.js';
+import { readChromosomeLengths, wiggleToBedGraph } from './wiggle.js';
 
 /** Runs a command and returns its report for the user. */
 function run(command: string, input: string, out: LineWriter, args: string[]): string {
@@ -30,33 +30,33 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
     case 'bgzip':
       return bgzip(input, out);
     case 'bigwig':
-      return writeBigWig(input, out, readLengths(first), {
+      return writeBigWig(input, out, readChromosomeLengths(first), {
         blockSize: Number(second),
         itemsPerSlot: Number(rest[0]),
         compresses: !rest.includes('-unc'),
       });
     case 'compute':
-      return compute(input, out, parameters(), columnTypes());
+      return runComputeTool(input, out, parameters(), columnTypes());
     case 'convert':
       return convertDelimiters(input, out, parameters());
     case 'filter':
-      return filter(input, out, parameters(), columnTypes());
+      return runFilterTool(input, out, parameters(), columnTypes());
     case 'gff-to-bed':
       return gffToBed(input, out);
     case 'group':
-      return group(input, out, args);
+      return runGroupTool(input, out, args);
     case 'interval-to-bed':
       return intervalToBed(input, out, first, second, rest.map(Number));
     case 'join':
-      return join([input, second], out, parameters(), rest.map(Number));
+      return runJoinTool([input, second], out, parameters(), rest.map(Number));
     case 'random':
       return randomLines(input, out, Number(first), second);
     case 'summary':
-      return summarize(input, out, parameters());
+      return runSummaryStatisticsTool(input, out, parameters());
     case 'trim':
-      return trim(input, out, parameters());
+      return runTrimTool(input, out, parameters());
     case 'wiggle':
-      return wiggleToBedGraph(input, out, readLengths(first), second === '-clip');
+      return wiggleToBedGraph(input, out, readChromosomeLengths(first), second === '-clip');
     default:
       throw new Error(`There is no command "${command}".`);
   }

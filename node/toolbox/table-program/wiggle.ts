@@ -1,7 +1,7 @@
 /** Reads wiggle and bedGraph text, and checks it against the lengths of the chromosomes. */
 import { existsSync } from 'node:fs';
 import { eachLine, excerpt, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
-import { floatIn } from './numbers.js';
+import { parseFloatCell } from './numbers.js';
 
 /** BigWig stores positions in 32 bits. */
 const POSITION_MAX = 2 ** 32 - 1;
@@ -13,7 +13,7 @@ interface Section {
   fixed?: { next: number; step: number };
 }
 
-export function readLengths(path: string): Map<string, number> {
+export function readChromosomeLengths(path: string): Map<string, number> {
   const lengths = new Map<string, number>();
   if (existsSync(path)) {
     eachLine(path, (line) => {
@@ -53,8 +53,8 @@ export function wiggleToBedGraph(
     const length = lengths.get(chrom);
     if (length === undefined)
       throw new Error('The genome build has no such chromosome. Check the build of the dataset.');
-    if (floatIn(value) === undefined) throw new Error('The value is not a number.');
-    if (end <= length) out.write(`${chrom}\t${start}\t${end}\t${floatIn(value)}`);
+    if (parseFloatCell(value) === undefined) throw new Error('The value is not a number.');
+    if (end <= length) out.write(`${chrom}\t${start}\t${end}\t${parseFloatCell(value)}`);
     else if (clips) clipped.add(number, line, `the chromosome ends at ${length}`);
     else throw new Error(`The chromosome ends at ${length}. Check the build of the dataset, or turn clipping on.`);
   };

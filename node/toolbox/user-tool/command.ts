@@ -4,13 +4,13 @@
  */
 import { join } from 'node:path';
 import { toolErrors } from '../errors.js';
-import type { LoadedTool, UserCommand } from '../loaded.js';
+import type { LoadedTool, UserToolCommand } from '../loaded.js';
 import type { ExpandedJob, PreparedCommand, ToolContext } from '../tool.js';
-import { type Evaluated, type Isolate, LIMITS } from './evaluation.js';
-import type { Expression, Part } from './expression.js';
-import { MARKINGS, mark, piecesOf } from './marks.js';
-import { type Clean, runtimeInputs } from './runtime-inputs.js';
-import { type ShellPart, shellText } from './shell-text.js';
+import { type EvaluatedExpression, ISOLATE_LIMITS, type Isolate } from './evaluation.js';
+import type { Expression, TextOrExpression } from './expression.js';
+import { addTaintMarks, splitByTaint, TAINT_MODES } from './marks.js';
+import { buildExpressionInputs, type InputTransforms } from './runtime-inputs.js';
+import { buildSafeShellScript, type ShellPart } from './shell-text.js';
 
 export interface UserCommandFiles {
   inputPath(dataset: string): string;
@@ -28,17 +28,18 @@ const CONFIG_FOLDER = '.configs';
 export async function prepareUserCommand(
   isolate: Isolate,
   tool: LoadedTool,
-  command: UserCommand,
+  command: UserToolCommand,
   job: ExpandedJob,
   context: ToolContext,
   files: UserCommandFiles,
 ): Promise<PreparedCommand> {
   const { inputPath, workFolder } = files;
-  const inputs = (clean: Clean) => JSON.stringify(runtimeInputs(tool.inputs, job, { context, inputPath, clean }));
+  const inputs = (clean: InputTransforms) =>
+    JSON.stringify(buildExpressionInputs(tool.inputs, job, { context, inputPath, clean }));
   const plain = inputs({ text: (text) => text, path: (path) => path });
-  if (plain.length > LIMITS.inputBytes) {
+  if (plain.length > ISOLATE_LIMITS.inputBytes) {
     const { file } = tool;
-    throw toolErrors('expression', { file, line: 1, reason: `its inputs exceed ${LIMITS.inputBytes} bytes` });
+    throw toolErrors('expression', { file, line: 1, reason: `its inputs exceed ${ISOLATE_LIMITS.inputBytes} bytes` });
   }
   const expressions = expressionsOf(command);
   const runtime = {
@@ -50,13 +51,13 @@ export async function prepareUserCommand(
   const values = await evaluateAll(isolate, command, expressions, {
     plain,
     // Paths come from the node, so only their special characters need marking; the data folder's name may contain some.
-    marked: MARKINGS.map((marking) =>
-      inputs({ text: (text) => mark(text, marking), path: (path) => mark(path, 'special') }),
+    marked: TAINT_MODES.map((marking) =>
+      inputs({ text: (text) => addTaintMarks(text, marking), path: (path) => addTaintMarks(path, 'special') }),
     ),
     runtime: JSON.stringify(runtime),
   });
-  const resultOf = (expression: Expression) => values.get(expression) as Evaluated;
-  const { script, shown } = shellText(command.parts.map((part) => shellPart(part, resultOf)));
+  const resultOf = (expression: Expression) => values.get(expression) as EvaluatedExpression;
+  const { script, shown } = buildSafeShellScript(command.parts.map((part) => shellPart(part, resultOf)));
   const configFiles = command.configFiles.map(({ name, filename, parts }) => ({
     path: filename ? join(workFolder, filename) : join(workFolder, CONFIG_FOLDER, name),
     text: parts.map((part) => ('text' in part ? part.text : resultOf(part.expression).plain)).join(''),
@@ -78,24 +79,24 @@ export async function prepareUserCommand(
  * Checks the syntax of a tool's expressions without running them.
  * @throws `toolbox/expression`
  */
-export async function checkExpressions(isolate: Isolate, command: UserCommand): Promise<void> {
+export async function checkExpressions(isolate: Isolate, command: UserToolCommand): Promise<void> {
   const expressions = expressionsOf(command);
   const emptyInputs = { plain: '{}', marked: [], runtime: '{}' };
   await evaluateAll(isolate, command, expressions, { ...emptyInputs, checkOnly: true });
 }
 
 /** Lists the expressions in the command and then in the config files. */
-function expressionsOf({ parts, configFiles }: UserCommand): Expression[] {
+function expressionsOf({ parts, configFiles }: UserToolCommand): Expression[] {
   const all = [parts, ...configFiles.map((file) => file.parts)].flat();
   return all.flatMap((part) => ('expression' in part ? [part.expression] : []));
 }
 
 async function evaluateAll(
   isolate: Isolate,
-  { libraries }: UserCommand,
+  { libraries }: UserToolCommand,
   expressions: readonly Expression[],
   inputs: { plain: string; marked: string[]; runtime: string; checkOnly?: boolean },
-): Promise<Map<Expression, Evaluated>> {
+): Promise<Map<Expression, EvaluatedExpression>> {
   if (expressions.length === 0) return new Map();
   const result = await isolate.evaluate({
     ...inputs,
@@ -107,11 +108,11 @@ async function evaluateAll(
     const spot = where === 'library' ? libraries[index] : expressions[index]?.spot;
     throw toolErrors('expression', { file: spot?.file ?? '', line: (spot?.line ?? 1) + line, reason });
   }
-  return new Map(expressions.map((expression, index) => [expression, result.values[index] as Evaluated]));
+  return new Map(expressions.map((expression, index) => [expression, result.values[index] as EvaluatedExpression]));
 }
 
-function shellPart(part: Part, resultOf: (expression: Expression) => Evaluated): ShellPart {
+function shellPart(part: TextOrExpression, resultOf: (expression: Expression) => EvaluatedExpression): ShellPart {
   if ('text' in part) return part;
   const { plain, marked, isText } = resultOf(part.expression);
-  return { pieces: piecesOf(plain, marked, isText), spot: part.expression.spot };
+  return { pieces: splitByTaint(plain, marked, isText), spot: part.expression.spot };
 }

@@ -7,9 +7,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { uuidOf } from '../../formats/uuid.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { Toolbox } from '../tool.js';
@@ -34,7 +34,7 @@ export interface DynamicToolsDeps {
   toolbox: Pick<Toolbox, 'ofUser' | 'checkExpressions' | 'tool' | 'place'>;
 }
 
-export class DynamicTools implements Part {
+export class DynamicTools implements LifecycleService {
   private readonly all = new Map<string, DynamicTool>();
 
   constructor(private readonly deps: DynamicToolsDeps) {}
@@ -75,13 +75,13 @@ export class DynamicTools implements Part {
     const bytes = Buffer.byteLength(JSON.stringify(representation));
     if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
     const id = ids.next();
-    const uuid = request.uuid?.toLowerCase() ?? uuidOf(id);
-    const tool = toolbox.ofUser?.(uuid, ofOneClass(representation));
+    const uuid = request.uuid?.toLowerCase() ?? deriveDatasetUuid(id);
+    const tool = toolbox.ofUser?.(uuid, normalizeToolClass(representation));
     if (tool === undefined) throw toolErrors('user-tools-off');
     await toolbox.checkExpressions?.(tool);
     const same = this.list().find((one) => isDeepStrictEqual(one.representation, representation));
     if (same && (request.uuid === undefined || same.uuid === uuid)) return same;
-    const name = nameOf({ uuid, representation });
+    const name = getDynamicToolId({ uuid, representation });
     const existing = toolbox.tool(name, tool.version);
     if (existing || [...this.all.values()].some((one) => one.uuid === uuid)) {
       throw toolErrors('tool-there', { id: existing ? name : uuid, version: tool.version });
@@ -107,11 +107,11 @@ export class DynamicTools implements Part {
 }
 
 /** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, which has the same format. */
-export function ofOneClass(representation: JsonObject): JsonObject {
+export function normalizeToolClass(representation: JsonObject): JsonObject {
   return representation.class === 'GalaxyTool' ? { ...representation, class: 'GalaxyUserTool' } : representation;
 }
 
 /** Returns the tool id that job requests use: the declared id, or else the UUID. */
-export function nameOf({ uuid, representation }: Pick<DynamicTool, 'uuid' | 'representation'>): string {
+export function getDynamicToolId({ uuid, representation }: Pick<DynamicTool, 'uuid' | 'representation'>): string {
   return typeof representation.id === 'string' ? representation.id : uuid;
 }

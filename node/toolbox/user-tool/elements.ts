@@ -3,25 +3,25 @@
  * validation, forms and output planning.
  */
 
-import { inertText } from '../../formats/markup/inert-text.js';
-import { malformed } from '../errors.js';
+import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { invalidWrapperError } from '../errors.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
-import type { UserInput, UserOutput, UserToolFile } from './schema.js';
-import type { Path, YamlSource } from './yaml-source.js';
+import type { UserToolFile, UserToolInput, UserToolOutput } from './schema.js';
+import type { YamlPath, YamlSource } from './yaml-source.js';
 
 type Attributes = Record<string, string | number | boolean | null | undefined>;
 
-export class ElementWriter {
+export class UserToolXmlBuilder {
   constructor(private readonly source: Pick<YamlSource, 'spot'>) {}
 
-  make(name: string, path: Path, attributes: Attributes, children: XmlElement['children'] = []): XmlElement {
+  make(name: string, path: YamlPath, attributes: Attributes, children: XmlElement['children'] = []): XmlElement {
     const written = Object.entries(attributes).flatMap(([key, value]) =>
       value === null || value === undefined ? [] : [[key, String(value)]],
     );
     return { ...this.source.spot(path), name, attributes: Object.fromEntries(written), children };
   }
 
-  withText(name: string, path: Path, attributes: Attributes, text: string): XmlElement {
+  withText(name: string, path: YamlPath, attributes: Attributes, text: string): XmlElement {
     return this.make(name, path, attributes, [{ ...this.source.spot(path), text }]);
   }
 
@@ -34,18 +34,19 @@ export class ElementWriter {
     return this.make('outputs', ['outputs'], {}, children);
   }
 
-  private group(inputs: readonly UserInput[], path: Path): XmlElement[] {
+  private group(inputs: readonly UserToolInput[], path: YamlPath): XmlElement[] {
     const seen = new Set<string>();
     for (const [index, { name }] of inputs.entries()) {
-      if (seen.has(name)) throw malformed(`the input "${name}" is declared twice`, this.source.spot([...path, index]));
+      if (seen.has(name))
+        throw invalidWrapperError(`the input "${name}" is declared twice`, this.source.spot([...path, index]));
       seen.add(name);
     }
     return inputs.map((input, index) => this.input(input, [...path, index]));
   }
 
-  private input(input: UserInput, path: Path): XmlElement {
+  private input(input: UserToolInput, path: YamlPath): XmlElement {
     const { name, label } = input;
-    const help = inertText(input.help ?? null);
+    const help = escapeActiveMarkup(input.help ?? null);
     switch (input.type) {
       case 'conditional': {
         const whens = input.whens.map(({ discriminator, parameters }, index) => {
@@ -69,9 +70,12 @@ export class ElementWriter {
     }
   }
 
-  private param(input: Exclude<UserInput, { type: 'conditional' | 'repeat' | 'section' }>, path: Path): XmlElement {
+  private param(
+    input: Exclude<UserToolInput, { type: 'conditional' | 'repeat' | 'section' }>,
+    path: YamlPath,
+  ): XmlElement {
     const { name, type, label, optional } = input;
-    const help = inertText(input.help ?? null);
+    const help = escapeActiveMarkup(input.help ?? null);
     const base: Attributes = { name, type, label: label ?? name, help, optional };
     switch (input.type) {
       case 'boolean':
@@ -103,14 +107,14 @@ export class ElementWriter {
 
   private validators(
     given: readonly ({ type: string; expression?: string } & Attributes)[] | null | undefined,
-    path: Path,
+    path: YamlPath,
   ): XmlElement[] {
     return (given ?? []).map(({ expression, ...attributes }, index) =>
       this.withText('validator', [...path, 'validators', index], attributes, expression ?? ''),
     );
   }
 
-  private output(output: UserOutput, path: Path): XmlElement {
+  private output(output: UserToolOutput, path: YamlPath): XmlElement {
     const { name, label, hidden, format, format_source, metadata_source } = output;
     const discover = (output.discover_datasets ?? []).map((rule, index) => {
       const { pattern, format: found, visible, assign_primary_output, directory, recurse, match_relative_path } = rule;

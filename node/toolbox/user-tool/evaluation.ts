@@ -15,14 +15,14 @@ export interface EvaluationRequest {
   isMutable?: boolean;
 }
 
-export interface Evaluated {
+export interface EvaluatedExpression {
   plain: string;
   marked: string[];
   /** Whether the result is a string, rather than another value serialised as JSON. */
   isText: boolean;
 }
 
-export type Fault = {
+export type ExpressionFailure = {
   /** Whether `index` refers to a library or to an expression. */
   where: 'expression' | 'library';
   index: number;
@@ -31,7 +31,7 @@ export type Fault = {
   reason: string;
 };
 
-export type EvaluationResult = { values: Evaluated[] } | { fault: Fault };
+export type EvaluationResult = { values: EvaluatedExpression[] } | { fault: ExpressionFailure };
 
 /** A sandbox that evaluates tools' JavaScript expressions. */
 export interface Isolate {
@@ -39,7 +39,7 @@ export interface Isolate {
   evaluate(request: EvaluationRequest): Promise<EvaluationResult>;
 }
 
-export const LIMITS = {
+export const ISOLATE_LIMITS = {
   /** Limit for a single string or array: in WebAssembly, QuickJS cannot track its total allocation. */
   memoryBytes: 32 * 1024 * 1024,
   /** Limit on total WebAssembly memory, including the engine and the inputs. */

@@ -1,16 +1,16 @@
 /** Evaluates an expression tool (`tool_type="expression"`) in the sandbox, with its parameters as `$job`. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { metadataOf } from '../../../protocol/account/records.js';
-import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
+import { getMergedMetadata } from '../../../protocol/account/records.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { toolErrors } from '../errors.js';
 import type { LoadedParameter, LoadedTool } from '../loaded.js';
 import { isObject, parseJson } from '../parameters/data-reference.js';
-import { datasetsIn } from '../parameters/scope.js';
-import { mapState } from '../parameters/state-map.js';
-import { typedValue } from '../rendering/inputs-json.js';
-import type { ExpandedJob, ReadStart, ToolContext, ToolDataset } from '../tool.js';
-import { type Isolate, LIMITS } from './evaluation.js';
+import { resolveParameterDatasets } from '../parameters/scope.js';
+import { mapToolState } from '../parameters/state-map.js';
+import { toTypedParameterValue } from '../rendering/inputs-json.js';
+import type { DatasetHeadReader, ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
+import { ISOLATE_LIMITS, type Isolate } from './evaluation.js';
 
 const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null, $runtime;';
 
@@ -18,37 +18,37 @@ const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null
  * Evaluates an expression tool and returns its output values by name.
  * @throws `toolbox/expression`, `toolbox/expression-failed`
  */
-export async function computeOutputs(
+export async function evaluateExpressionTool(
   isolate: Isolate,
   tool: LoadedTool,
   job: ExpandedJob,
   context: ToolContext,
-  readStart: ReadStart,
+  readStart: DatasetHeadReader,
 ): Promise<JsonObject> {
   if (tool.expression === undefined) throw toolErrors('foreign', { tool: tool.id });
   const { code, spot } = tool.expression;
   const failure = (reason: string) =>
     toolErrors('expression-failed', { tool: tool.name, reason: reason.replace(/\.$/, '') });
-  // Collect the parameters first and read datasets afterwards, because `mapState` is synchronous.
+  // Collect the parameters first and read datasets afterwards, because `mapToolState` is synchronous.
   const leaves: [LoadedParameter, JsonValue][] = [];
-  mapState(tool.inputs, job.state, (parameter, stored) => leaves.push([parameter, stored]));
+  mapToolState(tool.inputs, job.state, (parameter, stored) => leaves.push([parameter, stored]));
   const values: JsonValue[] = [];
   let size = 0;
   for (const [parameter, stored] of leaves) {
     if (parameter.type === 'data_collection' || (parameter.type === 'data' && parameter.multiple)) {
       throw failure(`expression tools only accept single datasets, but "${parameter.name}" takes several`);
     }
-    const [dataset] = parameter.type === 'data' ? datasetsIn(stored, context) : [];
+    const [dataset] = parameter.type === 'data' ? resolveParameterDatasets(stored, context) : [];
     if (dataset) values.push(await datasetObject(dataset, parameter, readStart));
     else if (stored === null && parameter.optional && parameter.type === 'text') values.push(null);
-    else values.push(typedValue(tool, parameter, stored, context));
+    else values.push(toTypedParameterValue(tool, parameter, stored, context));
     size += JSON.stringify(values.at(-1)).length;
-    if (size > LIMITS.inputBytes) throw failure(`its inputs exceed ${LIMITS.inputBytes} bytes`);
+    if (size > ISOLATE_LIMITS.inputBytes) throw failure(`its inputs exceed ${ISOLATE_LIMITS.inputBytes} bytes`);
   }
   values.reverse();
   const evaluated = await isolate.evaluate({
     libraries: [GLOBALS],
-    plain: JSON.stringify(mapState(tool.inputs, job.state, () => values.pop())),
+    plain: JSON.stringify(mapToolState(tool.inputs, job.state, () => values.pop())),
     isMutable: true,
     marked: [],
     runtime: '{}',
@@ -73,17 +73,17 @@ export async function computeOutputs(
 async function datasetObject(
   dataset: ToolDataset,
   { attributes }: LoadedParameter,
-  readStart: ReadStart,
+  readStart: DatasetHeadReader,
 ): Promise<JsonValue> {
   const { record, content } = dataset;
-  const extension = extensionOf(dataset);
+  const extension = getEffectiveExtension(dataset);
   if (extension === 'expression.json' && (await readStart(dataset, 5)).trim() === 'null') return null;
-  const bytes = Math.min(Number(attributes.load_contents) || 0, LIMITS.inputBytes);
+  const bytes = Math.min(Number(attributes.load_contents) || 0, ISOLATE_LIMITS.inputBytes);
   return {
     file_ext: extension,
     file_size: content?.size ?? 0,
     name: record.name,
-    metadata: { ...metadataOf(content, record), dbkey: genomeBuildOf(dataset) },
+    metadata: { ...getMergedMetadata(content, record), dbkey: getEffectiveGenomeBuild(dataset) },
     src: { src: 'hda', id: record.id },
     ...(bytes > 0 ? { contents: await readStart(dataset, bytes) } : {}),
   };

@@ -3,15 +3,15 @@
  * are escapes for the shell's own syntax. The scanner only finds where each expression ends, skipping strings, regular
  * expressions and comments.
  */
-import { malformed, type Spot } from '../errors.js';
+import { invalidWrapperError, type WrapperLocation } from '../errors.js';
 
 export interface Expression {
   kind: 'expression' | 'body';
   code: string;
-  spot: Spot;
+  spot: WrapperLocation;
 }
 
-export type Part = { text: string } | { expression: Expression };
+export type TextOrExpression = { text: string } | { expression: Expression };
 
 const EXPRESSIONS_MAX = 200;
 const CLOSES: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' };
@@ -22,11 +22,11 @@ const BEFORE_PATTERN = /(?:^|[(,=:[!&|?{};+\-*%~^<>]|\b(?:return|typeof|case|in|
  * Splits text into literals and expressions. `isBlock` means that its lines map to lines of the file.
  * @throws `toolbox/wrapper`
  */
-export function parseExpressions(text: string, start: Spot, isBlock: boolean): Part[] {
-  const parts: Part[] = [];
+export function parseExpressions(text: string, start: WrapperLocation, isBlock: boolean): TextOrExpression[] {
+  const parts: TextOrExpression[] = [];
   let literal = '';
   let count = 0;
-  const spotAt = (index: number): Spot => {
+  const spotAt = (index: number): WrapperLocation => {
     if (!isBlock) return { file: start.file, line: start.line };
     return { file: start.file, line: start.line + (text.slice(0, index).match(/\n/g)?.length ?? 0) };
   };
@@ -42,11 +42,12 @@ export function parseExpressions(text: string, start: Spot, isBlock: boolean): P
       const spot = spotAt(at);
       const end = endOf(text, at + 1, spot);
       count += 1;
-      if (count > EXPRESSIONS_MAX) throw malformed(`more than ${EXPRESSIONS_MAX} expressions in one text`, spot);
+      if (count > EXPRESSIONS_MAX)
+        throw invalidWrapperError(`more than ${EXPRESSIONS_MAX} expressions in one text`, spot);
       if (literal !== '') parts.push({ text: literal });
       literal = '';
       const code = text.slice(at + 2, end);
-      if (code.trim() === '') throw malformed('an expression is empty', spot);
+      if (code.trim() === '') throw invalidWrapperError('an expression is empty', spot);
       parts.push({ expression: { kind: two === '$(' ? 'expression' : 'body', code, spot } });
       at = end + 1;
     } else {
@@ -59,7 +60,7 @@ export function parseExpressions(text: string, start: Spot, isBlock: boolean): P
 }
 
 /** Returns the offset of the bracket that closes the one at `open`. */
-function endOf(text: string, open: number, spot: Spot): number {
+function endOf(text: string, open: number, spot: WrapperLocation): number {
   const closers: string[] = [];
   for (let at = open; at < text.length; at++) {
     const char = text[at] as string;
@@ -67,7 +68,7 @@ function endOf(text: string, open: number, spot: Spot): number {
     if (closer !== undefined) closers.push(closer);
     else if (char === ')' || char === ']' || char === '}') {
       const expected = closers.pop();
-      if (expected !== char) throw malformed(`an expression has an unmatched "${char}"`, spot);
+      if (expected !== char) throw invalidWrapperError(`an expression has an unmatched "${char}"`, spot);
       if (closers.length === 0) return at;
       // The template literal continues after its `${…}` substitution.
       if (char === '}' && closers.at(-1) === '`') at = endOfTemplate(text, at, closers, spot);
@@ -77,22 +78,22 @@ function endOf(text: string, open: number, spot: Spot): number {
       at = endOfTemplate(text, at, closers, spot);
     } else if (char === '/') at = endOfSlash(text, at, open, spot);
   }
-  throw malformed('an expression is not closed', spot);
+  throw invalidWrapperError('an expression is not closed', spot);
 }
 
-function endOfText(text: string, open: number, spot: Spot): number {
+function endOfText(text: string, open: number, spot: WrapperLocation): number {
   for (let at = open + 1; at < text.length && text[at] !== '\n'; at++) {
     if (text[at] === '\\') at += 1;
     else if (text[at] === text[open]) return at;
   }
-  throw malformed('an expression has an unterminated string', spot);
+  throw invalidWrapperError('an expression has an unterminated string', spot);
 }
 
 /**
  * Scans template literal text from `from`, and returns the offset of its closing backtick or the next substitution's
  * brace.
  */
-function endOfTemplate(text: string, from: number, closers: string[], spot: Spot): number {
+function endOfTemplate(text: string, from: number, closers: string[], spot: WrapperLocation): number {
   for (let at = from + 1; at < text.length; at++) {
     if (text[at] === '\\') at += 1;
     else if (text[at] === '`') {
@@ -103,20 +104,20 @@ function endOfTemplate(text: string, from: number, closers: string[], spot: Spot
       return at + 1;
     }
   }
-  throw malformed('an expression has an unterminated template literal', spot);
+  throw invalidWrapperError('an expression has an unterminated template literal', spot);
 }
 
 /** Returns the end offset of the comment or regular expression that starts at a slash, or `at` for a division. */
-function endOfSlash(text: string, at: number, open: number, spot: Spot): number {
+function endOfSlash(text: string, at: number, open: number, spot: WrapperLocation): number {
   const next = text[at + 1];
   if (next === '/') {
     const end = text.indexOf('\n', at);
-    if (end < 0) throw malformed('an expression ends inside a comment', spot);
+    if (end < 0) throw invalidWrapperError('an expression ends inside a comment', spot);
     return end;
   }
   if (next === '*') {
     const end = text.indexOf('*/', at + 2);
-    if (end < 0) throw malformed('an expression has an unterminated comment', spot);
+    if (end < 0) throw invalidWrapperError('an expression has an unterminated comment', spot);
     return end + 1;
   }
   if (!BEFORE_PATTERN.test(text.slice(Math.max(open + 1, at - 40), at))) return at;
@@ -128,10 +129,10 @@ function endOfSlash(text: string, at: number, open: number, spot: Spot): number 
     else if (char === ']') inClass = false;
     else if (char === '/' && !inClass) return to;
   }
-  throw malformed('an expression has an unterminated regular expression', spot);
+  throw invalidWrapperError('an expression has an unterminated regular expression', spot);
 }
 
 /** Lists the names that the code reads as `inputs.NAME`, for static checks. Computed access is not detected. */
-export function inputNames(code: string): string[] {
+export function findReferencedInputs(code: string): string[] {
   return [...code.matchAll(/(?<![\w$.])inputs\.([A-Za-z_]\w*)/g)].map(([, found]) => found as string);
 }

@@ -1,13 +1,13 @@
 /** Entry point of the worker thread that evaluates tool expressions, one request at a time. */
 import { parentPort } from 'node:worker_threads';
 import type { EvaluationRequest } from './evaluation.js';
-import { openEngine } from './quickjs.js';
+import { createQuickJsEngine } from './quickjs.js';
 
-let opening = openEngine();
+let opening = createQuickJsEngine();
 
 parentPort?.on('message', async (request: EvaluationRequest) => {
   const engine = await opening;
   const result = engine.evaluate(request);
-  if (engine.isSpent()) opening = openEngine();
+  if (engine.isSpent()) opening = createQuickJsEngine();
   parentPort?.postMessage(result);
 });

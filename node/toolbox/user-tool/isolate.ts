@@ -5,9 +5,9 @@
  */
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { Thread } from '../../../protocol/runtime/thread.js';
+import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
 import { toolErrors } from '../errors.js';
-import { type EvaluationRequest, type EvaluationResult, type Isolate, LIMITS } from './evaluation.js';
+import { type EvaluationRequest, type EvaluationResult, ISOLATE_LIMITS, type Isolate } from './evaluation.js';
 
 export interface IsolateOptions {
   /** The thread's script; by default isolate-main.js beside this file. */
@@ -22,12 +22,12 @@ export interface IsolateOptions {
 const RESOURCES = { stackSizeMb: 8, maxOldGenerationSizeMb: 64 };
 
 export class ThreadIsolate implements Isolate {
-  private readonly thread: Thread<EvaluationRequest, EvaluationResult>;
+  private readonly thread: WorkerThreadQueue<EvaluationRequest, EvaluationResult>;
 
   constructor(deps: { clock: Pick<Clock, 'after'> }, options: IsolateOptions = {}) {
-    this.thread = new Thread(deps, {
+    this.thread = new WorkerThreadQueue(deps, {
       entry: options.entry ?? fileURLToPath(new URL('./isolate-main.js', import.meta.url)),
-      wallMs: options.wallMs ?? LIMITS.wallMs,
+      wallMs: options.wallMs ?? ISOLATE_LIMITS.wallMs,
       resourceLimits: RESOURCES,
     });
   }

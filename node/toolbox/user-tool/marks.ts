@@ -11,37 +11,37 @@ const HARMLESS = /^[\w./:,@+-]$/;
 const BASE = 0xe000;
 
 /** Which characters to mark: `all` ASCII characters, or only those that are `special` to the shell. */
-export type Marking = 'all' | 'special';
-export const MARKINGS: readonly Marking[] = ['all', 'special'];
+export type TaintMode = 'all' | 'special';
+export const TAINT_MODES: readonly TaintMode[] = ['all', 'special'];
 
-export function mark(text: string, marking: Marking): string {
+export function addTaintMarks(text: string, marking: TaintMode): string {
   return text.replace(/\p{ASCII}/gu, (char) =>
     marking === 'special' && HARMLESS.test(char) ? char : String.fromCharCode(BASE + char.charCodeAt(0)),
   );
 }
 
-export function unmark(text: string): string {
+export function removeTaintMarks(text: string): string {
   return text.replace(/[\ue000-\ue07f]/g, (char) => String.fromCharCode(char.charCodeAt(0) - BASE));
 }
 
 /** A fragment of an expression's result: shell code from the tool's `author`, or data from the `user`. */
-export type Piece = { by: 'author' | 'user'; text: string };
+export type TaintFragment = { by: 'author' | 'user'; text: string };
 
 /**
  * Splits a result into author and user fragments, using the `marked` results (most precise first). `isText` is false if
  * the result was serialised as JSON.
  */
-export function piecesOf(plain: string, marked: readonly string[], isText: boolean): Piece[] {
+export function splitByTaint(plain: string, marked: readonly string[], isText: boolean): TaintFragment[] {
   if (plain === '') return [];
   if (!isText) return [{ by: /^[\w.+-]+$/.test(plain) ? 'author' : 'user', text: plain }];
-  const same = marked.find((one) => unmark(one) === plain);
+  const same = marked.find((one) => removeTaintMarks(one) === plain);
   if (same === undefined) return [{ by: 'user', text: plain }];
   // Ordinary characters adjacent to a user character count as part of the same user-supplied word.
   const runs = same.matchAll(/(?:[\w./:,@+-]|\P{ASCII})+|[\s\S]/gu);
-  const pieces: Piece[] = [];
+  const pieces: TaintFragment[] = [];
   for (const [run] of runs) {
     const by = /[\ue000-\ue07f]/.test(run) ? 'user' : 'author';
-    const text = unmark(run);
+    const text = removeTaintMarks(run);
     const last = pieces.at(-1);
     if (last?.by === by) last.text += text;
     else pieces.push({ by, text });

@@ -12,9 +12,15 @@ import {
   type QuickJSSyncVariant,
   type QuickJSWASMModule,
 } from 'quickjs-emscripten-core';
-import { type Evaluated, type EvaluationRequest, type EvaluationResult, type Fault, LIMITS } from './evaluation.js';
+import {
+  type EvaluatedExpression,
+  type EvaluationRequest,
+  type EvaluationResult,
+  type ExpressionFailure,
+  ISOLATE_LIMITS,
+} from './evaluation.js';
 
-export interface Engine {
+export interface JavaScriptEngine {
   evaluate(request: EvaluationRequest): EvaluationResult;
   /** Whether the engine must be replaced, because an error left it in an unknown state or its memory is nearly full. */
   isSpent(): boolean;
@@ -31,12 +37,12 @@ interface Memory {
 /** Declared locally, because Node's type definitions do not include WebAssembly. */
 declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: number }) => Memory };
 
-export async function openEngine(): Promise<Engine> {
+export async function createQuickJsEngine(): Promise<JavaScriptEngine> {
   // The QuickJS package is typed as CommonJS, so unwrap `default` if it is present.
   const variant = 'default' in quickjsVariant ? (quickjsVariant as { default: unknown }).default : quickjsVariant;
   const memory = new WebAssembly.Memory({
     initial: INITIAL_BYTES / PAGE_BYTES,
-    maximum: LIMITS.engineBytes / PAGE_BYTES,
+    maximum: ISOLATE_LIMITS.engineBytes / PAGE_BYTES,
   });
   const bounded = newVariant(variant as QuickJSSyncVariant, { wasmMemory: memory });
   return new QuickjsEngine(await newQuickJSWASMModuleFromVariant(bounded), memory);
@@ -46,7 +52,7 @@ export async function openEngine(): Promise<Engine> {
 const HEADER_LINES = 1;
 const PRELUDE = 'prelude';
 
-class QuickjsEngine implements Engine {
+class QuickjsEngine implements JavaScriptEngine {
   private spent = false;
 
   constructor(
@@ -59,7 +65,7 @@ class QuickjsEngine implements Engine {
   }
 
   evaluate(request: EvaluationRequest): EvaluationResult {
-    const values: Evaluated[] = [];
+    const values: EvaluatedExpression[] = [];
     for (const [index] of request.expressions.entries()) {
       const plain = this.one(request, index, request.plain);
       if ('reason' in plain) return { fault: plain };
@@ -75,14 +81,18 @@ class QuickjsEngine implements Engine {
     return { values };
   }
 
-  private one(request: EvaluationRequest, index: number, inputs: string): { text: string; isText: boolean } | Fault {
-    const failure = (reason: string, line = 0): Fault => ({ where: 'expression', index, line, reason });
+  private one(
+    request: EvaluationRequest,
+    index: number,
+    inputs: string,
+  ): { text: string; isText: boolean } | ExpressionFailure {
+    const failure = (reason: string, line = 0): ExpressionFailure => ({ where: 'expression', index, line, reason });
     const runtime = this.module.newRuntime({
-      memoryLimitBytes: LIMITS.memoryBytes,
-      maxStackSizeBytes: LIMITS.stackBytes,
+      memoryLimitBytes: ISOLATE_LIMITS.memoryBytes,
+      maxStackSizeBytes: ISOLATE_LIMITS.stackBytes,
     });
     let interruptChecks = 0;
-    runtime.setInterruptHandler(() => ++interruptChecks > LIMITS.asksMax);
+    runtime.setInterruptHandler(() => ++interruptChecks > ISOLATE_LIMITS.asksMax);
     let context: QuickJSContext | undefined;
     try {
       context = runtime.newContext();
@@ -107,12 +117,12 @@ class QuickjsEngine implements Engine {
 
   /** Whether memory is above 90% of the limit. It never shrinks, and grows in steps of at least 5%. */
   private get isNearlyFull(): boolean {
-    return this.memory.buffer.byteLength > 0.9 * LIMITS.engineBytes;
+    return this.memory.buffer.byteLength > 0.9 * ISOLATE_LIMITS.engineBytes;
   }
 
   private run(context: QuickJSContext, request: EvaluationRequest, index: number, inputs: string) {
     const { kind, code } = request.expressions[index] as EvaluationRequest['expressions'][number];
-    const fault = (where: Fault['where'], at: number, error: unknown): Fault => {
+    const fault = (where: ExpressionFailure['where'], at: number, error: unknown): ExpressionFailure => {
       const { reason, line } = describeThrown(error);
       // Clamp the line: errors at the end of the code are reported in the wrapper lines after it.
       const last = ((where === 'library' ? request.libraries[at] : code)?.split('\n').length ?? 1) - 1;
@@ -143,8 +153,8 @@ class QuickjsEngine implements Engine {
     if (request.checkOnly) return { text: '', isText: true };
     const written = outcome.value as { text?: unknown; isText?: unknown };
     if (typeof written?.text !== 'string') return fault('expression', index, { message: 'it returns no value' });
-    if (written.text.length > LIMITS.resultChars) {
-      return fault('expression', index, { message: `it returns more than ${LIMITS.resultChars} characters` });
+    if (written.text.length > ISOLATE_LIMITS.resultChars) {
+      return fault('expression', index, { message: `it returns more than ${ISOLATE_LIMITS.resultChars} characters` });
     }
     return { text: written.text, isText: written.isText === true };
   }

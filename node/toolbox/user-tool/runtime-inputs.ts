@@ -3,36 +3,36 @@
  * name parts, a list has an array of elements and a pair an object, groups are objects, and repeats are arrays.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { extensionOf } from '../dataset-facts.js';
+import { getEffectiveExtension } from '../dataset-attributes.js';
 import type { LoadedParameter } from '../loaded.js';
-import { readReferences } from '../parameters/data-reference.js';
-import { collectionOf } from '../parameters/scope.js';
-import { mapState } from '../parameters/state-map.js';
+import { parseDataReferences } from '../parameters/data-reference.js';
+import { resolveCollectionReference } from '../parameters/scope.js';
+import { mapToolState } from '../parameters/state-map.js';
 import type { ExpandedJob, ToolContext, ToolDataset, ToolElement } from '../tool.js';
 
-export interface InputsOptions {
+export interface RuntimeInputsOptions {
   context: ToolContext;
   inputPath(dataset: string): string;
-  clean: Clean;
+  clean: InputTransforms;
 }
 
 /** Transformations applied to user-supplied text and to paths, used for taint marking. */
-export interface Clean {
+export interface InputTransforms {
   text(text: string): string;
   path(path: string): string;
 }
 
-export function runtimeInputs(
+export function buildExpressionInputs(
   parameters: readonly LoadedParameter[],
   job: ExpandedJob,
-  options: InputsOptions,
+  options: RuntimeInputsOptions,
 ): JsonObject {
   const converter = new ValueConverter(options);
-  return mapState(parameters, job.state, (parameter, stored) => converter.one(parameter, stored));
+  return mapToolState(parameters, job.state, (parameter, stored) => converter.one(parameter, stored));
 }
 
 class ValueConverter {
-  constructor(private readonly options: InputsOptions) {}
+  constructor(private readonly options: RuntimeInputsOptions) {}
 
   one(parameter: LoadedParameter, stored: JsonValue): JsonValue {
     switch (parameter.type) {
@@ -61,7 +61,7 @@ class ValueConverter {
 
   private data(parameter: LoadedParameter, stored: JsonValue): JsonValue {
     const { context } = this.options;
-    const read = readReferences(stored);
+    const read = parseDataReferences(stored);
     const files = ('references' in read ? read.references : []).flatMap(({ id, src, elementIdentifier }) => {
       if (src === 'hda') {
         const dataset = context.dataset(id);
@@ -73,9 +73,9 @@ class ValueConverter {
   }
 
   private collection(stored: JsonValue): JsonValue {
-    const read = readReferences(stored);
+    const read = parseDataReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
-    const found = reference && collectionOf(reference, this.options.context);
+    const found = reference && resolveCollectionReference(reference, this.options.context);
     if (!found) return null;
     return this.collected(found.name, found.collectionType, found.tree ?? found.elements, found.tags ?? []);
   }
@@ -112,7 +112,7 @@ class ValueConverter {
       basename: clean(basename),
       nameroot: clean(root),
       nameext: clean(extension),
-      format: clean(extensionOf(dataset)),
+      format: clean(getEffectiveExtension(dataset)),
       size: dataset.content?.size ?? 0,
       listing: [],
       element_identifier: clean(identifier ?? dataset.record.name),

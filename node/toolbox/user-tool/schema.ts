@@ -93,20 +93,20 @@ interface Group {
   help?: string | null | undefined;
   optional?: boolean | null | undefined;
 }
-export type UserInput =
+export type UserToolInput =
   | PlainInput
   | (Group & {
       type: 'conditional';
       test_parameter: z.output<typeof booleanInput> | z.output<typeof selectInput>;
-      whens: { discriminator: string | boolean; parameters: UserInput[] }[];
+      whens: { discriminator: string | boolean; parameters: UserToolInput[] }[];
     })
-  | (Group & { type: 'repeat'; parameters: UserInput[]; min?: number | null; max?: number | null })
-  | (Group & { type: 'section'; parameters: UserInput[] });
+  | (Group & { type: 'repeat'; parameters: UserToolInput[]; min?: number | null; max?: number | null })
+  | (Group & { type: 'section'; parameters: UserToolInput[] });
 
-const inputs: z.ZodType<UserInput[]> = z.lazy(() => z.array(input).max(500));
+const inputs: z.ZodType<UserToolInput[]> = z.lazy(() => z.array(input).max(500));
 const within = inputs.default([]);
 const count = z.number().int().min(0).max(10_000).nullish();
-const input: z.ZodType<UserInput> = z.discriminatedUnion('type', [
+const input: z.ZodType<UserToolInput> = z.discriminatedUnion('type', [
   ...plainInputs,
   z.strictObject({
     type: z.literal('conditional'),
@@ -119,7 +119,7 @@ const input: z.ZodType<UserInput> = z.discriminatedUnion('type', [
   }),
   z.strictObject({ type: z.literal('repeat'), ...common, parameters: within, min: count, max: count }),
   z.strictObject({ type: z.literal('section'), ...common, parameters: within }),
-]) as unknown as z.ZodType<UserInput>;
+]) as unknown as z.ZodType<UserToolInput>;
 
 const discover = z.strictObject({
   discover_via: z.literal('pattern').nullish(),
@@ -159,7 +159,7 @@ const output = z.discriminatedUnion('type', [
     discover_datasets: z.array(discover).max(20).nullish(),
   }),
 ]);
-export type UserOutput = z.output<typeof output>;
+export type UserToolOutput = z.output<typeof output>;
 
 const amount = z.number().nonnegative().nullish();
 const requirement = z.discriminatedUnion('type', [

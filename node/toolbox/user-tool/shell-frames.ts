@@ -1,7 +1,7 @@
 /** The state of the shell scanner: the stack of nested contexts, and the commands being parsed. */
-import type { Word } from './shell-readers.js';
+import type { ShellWord } from './shell-readers.js';
 
-export type Mode =
+export type ShellScanMode =
   | 'plain'
   | 'single'
   | 'double'
@@ -13,9 +13,9 @@ export type Mode =
   | 'document';
 
 /** One simple command of a pipeline, as parsed so far. */
-export interface Stage {
-  words: Word[];
-  word: Word | undefined;
+export interface PipelineStage {
+  words: ShellWord[];
+  word: ShellWord | undefined;
   /** Set if the next word is the target of a redirection or a here-string. */
   redirected: '' | 'other' | 'here-string';
   /** Whether the command's standard input is redirected. */
@@ -37,12 +37,12 @@ export interface Pipeline {
   runBy?: string;
 }
 
-export interface Frame {
-  mode: Mode;
+export interface ShellScanFrame {
+  mode: ShellScanMode;
   depth: number;
   /** If set, the reason why no user value is allowed in this context. */
   refused: string | undefined;
-  stage: Stage;
+  stage: PipelineStage;
   pipeline: Pipeline;
   /** Index of the first user value in this context. */
   from: number;
@@ -57,11 +57,11 @@ export interface HereDocument {
   quoted: boolean;
   /** Whether leading tabs are stripped, as with `<<-`. */
   tabs: boolean;
-  stage: Stage;
+  stage: PipelineStage;
   pipeline: Pipeline;
 }
 
-export type Place =
+export type ShellQuotingContext =
   | { quotes: 'none' | 'single' | 'ansi' | 'double' | 'here-document' | 'comment' }
   | { refused: string };
 
@@ -69,10 +69,10 @@ export type Place =
  * Placeholder for a user value in a scanned line. NUL never occurs in text, so the line cannot match a here-document
  * delimiter.
  */
-export const VALUE_IN_LINE = '\u0000';
+export const USER_VALUE_PLACEHOLDER = '\u0000';
 
 /** The state of parsing the here-document delimiter after `<<`. */
-export interface Delimiter {
+export interface HereDocDelimiter {
   tabs: boolean;
   text: string;
   begun: boolean;
@@ -80,15 +80,15 @@ export interface Delimiter {
   quote: string;
 }
 
-export function runs(name: string): string {
+export function describeExecutedInput(name: string): string {
   return `in text that ${name} executes as code`;
 }
 
-export function newStage(from: number, isPiped: boolean): Stage {
+export function createPipelineStage(from: number, isPiped: boolean): PipelineStage {
   return { words: [], word: undefined, redirected: '', hasInput: false, isPiped, texts: [], from };
 }
 
-export function newDelimiter(): Delimiter {
+export function createHereDocDelimiter(): HereDocDelimiter {
   return { tabs: false, text: '', begun: false, quoted: false, quote: '' };
 }
 
@@ -96,7 +96,7 @@ export function newDelimiter(): Delimiter {
  * Consumes one character of a here-document delimiter. Returns `text` for `<<<`, `none` if this is not a here-document,
  * and `end` if the delimiter ended before this character.
  */
-export function readDelimiter(char: string, reading: Delimiter): 'more' | 'text' | 'none' | 'end' {
+export function scanHereDocDelimiter(char: string, reading: HereDocDelimiter): 'more' | 'text' | 'none' | 'end' {
   const isFirst = !reading.begun && reading.text === '';
   if (isFirst && char === '<' && !reading.tabs) return 'text';
   if (isFirst && char === '(') return 'none';

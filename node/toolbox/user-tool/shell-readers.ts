@@ -5,14 +5,14 @@
  * launchers. This rejects a few harmless commands, such as `echo sh -c "$(inputs.x)"`.
  */
 
-export interface Word {
+export interface ShellWord {
   /** The word without quotes, with each user value replaced by `x`. */
   text: string;
   /** Whether the word is a redirection target rather than an argument. */
   isTarget: boolean;
 }
 
-export interface Reading {
+export interface ShellCommandAnalysis {
   /** If set, the reason why a user value is not allowed in the current word. */
   refused: string | undefined;
   /** Whether standard input is executed as code. */
@@ -102,7 +102,7 @@ const AS_COMMANDS = 'in a command that executes its arguments';
  * Analyses whether a command executes its input or the current word as code. `all` holds the complete words; `current`
  * is the partial word that will contain `value`, or undefined if the command has ended.
  */
-export function readingOf(all: readonly Word[], current?: Word, value = ''): Reading {
+export function analyzeShellCommand(all: readonly ShellWord[], current?: ShellWord, value = ''): ShellCommandAnalysis {
   const words = all.filter(({ isTarget }) => !isTarget).map(({ text }) => text);
   const partialWord = current === undefined || current.isTarget ? undefined : current.text;
   const start = commandAt(words);

@@ -5,23 +5,23 @@
  * <<EOF`; shell-readers.ts).
  */
 import {
-  type Delimiter,
-  type Frame,
+  createHereDocDelimiter,
+  createPipelineStage,
+  describeExecutedInput,
+  type HereDocDelimiter,
   type HereDocument,
-  type Mode,
-  newDelimiter,
-  newStage,
-  type Place,
-  readDelimiter,
-  runs,
-  type Stage,
-  VALUE_IN_LINE,
+  type PipelineStage,
+  type ShellQuotingContext,
+  type ShellScanFrame,
+  type ShellScanMode,
+  scanHereDocDelimiter,
+  USER_VALUE_PLACEHOLDER,
 } from './shell-frames.js';
-import { type Reading, readingOf } from './shell-readers.js';
+import { analyzeShellCommand, type ShellCommandAnalysis } from './shell-readers.js';
 
 export class ShellScanner {
   private values = 0;
-  private readonly modes: Frame[] = [];
+  private readonly modes: ShellScanFrame[] = [];
   private escaped = false;
   private before = '';
   /** The last characters outside of quotes. */
@@ -35,7 +35,7 @@ export class ShellScanner {
   private readonly documents: { document: HereDocument; base: number; next: HereDocument[] }[] = [];
   private line = '';
   /** Set while the here-document delimiter after `<<` is being parsed. */
-  private delimiter: Delimiter | undefined;
+  private delimiter: HereDocDelimiter | undefined;
   /** The first value that later text, such as `| sh`, showed to be executed as code. */
   private deferredRejection: { value: number; refused: string } | undefined;
 
@@ -53,7 +53,7 @@ export class ShellScanner {
   }
 
   /** Returns the context for a user value at the current position, and advances past it as an ordinary word. */
-  value(text = ''): Place {
+  value(text = ''): ShellQuotingContext {
     this.flush('x');
     const place = this.place(text);
     const { stage } = this.shell();
@@ -62,7 +62,7 @@ export class ShellScanner {
     for (const { document } of this.documents) document.pipeline.document ??= this.values;
     this.values += 1;
     this.before = 'x';
-    this.line += VALUE_IN_LINE;
+    this.line += USER_VALUE_PLACEHOLDER;
     return place;
   }
 
@@ -72,14 +72,14 @@ export class ShellScanner {
     return this.deferredRejection;
   }
 
-  private place(text: string): Place {
+  private place(text: string): ShellQuotingContext {
     if (this.delimiter) return { refused: 'as the delimiter of a here-document' };
     const inherited = this.modes.find(({ refused }) => refused !== undefined)?.refused;
     if (inherited !== undefined) return { refused: inherited };
     for (const { document } of this.documents) {
       if (document.quoted) return { refused: 'in a here-document with a quoted delimiter' };
       const runBy = document.stage.runBy ?? document.pipeline.runBy;
-      if (runBy !== undefined) return { refused: runs(runBy) };
+      if (runBy !== undefined) return { refused: describeExecutedInput(runBy) };
     }
     if (this.escaped) return { refused: 'after a backslash' };
     if (this.modes.some(({ mode }) => mode === 'arithmetic')) return { refused: 'in arithmetic' };
@@ -96,18 +96,18 @@ export class ShellScanner {
   }
 
   /** Analyses whether the current command would execute a value at this position. */
-  private reading(text: string): Reading {
+  private reading(text: string): ShellCommandAnalysis {
     const { stage } = this.shell();
-    return readingOf(stage.words, stage.word ?? { text: '', isTarget: stage.redirected !== '' }, text);
+    return analyzeShellCommand(stage.words, stage.word ?? { text: '', isTarget: stage.redirected !== '' }, text);
   }
 
-  private top(): Frame {
-    return this.modes.at(-1) as Frame;
+  private top(): ShellScanFrame {
+    return this.modes.at(-1) as ShellScanFrame;
   }
 
   /** Returns the innermost frame that can contain commands. */
-  private shell(): Frame {
-    return this.modes.findLast(({ mode }) => mode === 'plain' || mode === 'arithmetic') as Frame;
+  private shell(): ShellScanFrame {
+    return this.modes.findLast(({ mode }) => mode === 'plain' || mode === 'arithmetic') as ShellScanFrame;
   }
 
   private char(char: string): void {
@@ -177,7 +177,7 @@ export class ShellScanner {
       // `((` begins arithmetic, with and without a dollar sign before it.
       if (before === '(') top.mode = 'arithmetic';
       else if (before !== '=') this.restart(top);
-    } else if (char === '<' && before === '<') this.delimiter = newDelimiter();
+    } else if (char === '<' && before === '<') this.delimiter = createHereDocDelimiter();
     else if (char === '&' && /[<>|]/.test(before)) return;
     else if (char === '|' && before === '>') return;
     else if (/[<>]/.test(char)) this.redirection(char);
@@ -224,10 +224,10 @@ export class ShellScanner {
   private substitution(): void {
     const { stage } = this.shell();
     stage.redirected = '';
-    const { input, name } = readingOf(stage.words);
+    const { input, name } = analyzeShellCommand(stage.words);
     const isSource = stage.words.some(({ text }) => text === '.' || text === 'source');
     this.append('x');
-    this.enter('plain', input || isSource ? runs(name) : undefined);
+    this.enter('plain', input || isSource ? describeExecutedInput(name) : undefined);
     this.before = '(';
   }
 
@@ -263,7 +263,7 @@ export class ShellScanner {
     stage.word.text += text;
   }
 
-  private endWord(stage: Stage): void {
+  private endWord(stage: PipelineStage): void {
     if (stage.word === undefined) return;
     if (stage.word.isTarget) stage.redirected = '';
     stage.words.push(stage.word);
@@ -286,7 +286,7 @@ export class ShellScanner {
     if (char !== '>') this.endPipeline(this.shell());
   }
 
-  private pipe(frame: Frame, before: string): void {
+  private pipe(frame: ShellScanFrame, before: string): void {
     if (before === '|') {
       this.endPipeline(frame);
       return;
@@ -295,25 +295,25 @@ export class ShellScanner {
     const isCompound = frame.isCompound || /^(?:\}|done|fi|esac)$/.test(frame.stage.words[0]?.text ?? '');
     if (isCompound) frame.pipeline.from = frame.from;
     frame.isCompound = false;
-    frame.stage = newStage(this.values, true);
+    frame.stage = createPipelineStage(this.values, true);
   }
 
-  private endPipeline(frame: Frame): void {
+  private endPipeline(frame: ShellScanFrame): void {
     this.endStage(frame);
     frame.isCompound = false;
     this.restart(frame);
   }
 
-  private restart(frame: Frame): void {
-    frame.stage = newStage(this.values, false);
+  private restart(frame: ShellScanFrame): void {
+    frame.stage = createPipelineStage(this.values, false);
     frame.pipeline = { from: this.values };
   }
 
-  private endStage(frame: Frame): void {
+  private endStage(frame: ShellScanFrame): void {
     const { stage, pipeline } = frame;
     this.endWord(stage);
     if (stage.words[0]?.text === 'esac') frame.cases -= 1;
-    const { input, isOwn, name } = readingOf(stage.words);
+    const { input, isOwn, name } = analyzeShellCommand(stage.words);
     if (!input) return;
     stage.runBy = name;
     for (const value of stage.texts) this.deferRejection(value, name);
@@ -324,18 +324,18 @@ export class ShellScanner {
       if (first !== undefined) this.deferRejection(first, name);
     } else if (isOwn) {
       // The interpreter inherits its group's input, which could contain any value, as in `echo … | (cd dir && sh)`.
-      const root = this.modes[0] as Frame;
-      root.refused ??= runs(name);
+      const root = this.modes[0] as ShellScanFrame;
+      root.refused ??= describeExecutedInput(name);
       if (this.values > 0) this.deferRejection(0, name);
     }
   }
 
   private deferRejection(value: number, name: string): void {
-    this.deferredRejection ??= { value, refused: runs(name) };
+    this.deferredRejection ??= { value, refused: describeExecutedInput(name) };
   }
 
-  private inDelimiter(char: string, reading: Delimiter): void {
-    const what = readDelimiter(char, reading);
+  private inDelimiter(char: string, reading: HereDocDelimiter): void {
+    const what = scanHereDocDelimiter(char, reading);
     if (what === 'more') return;
     const { stage, pipeline } = this.shell();
     this.delimiter = undefined;
@@ -395,9 +395,9 @@ export class ShellScanner {
     return false;
   }
 
-  private enter(mode: Mode, refused?: string): void {
+  private enter(mode: ShellScanMode, refused?: string): void {
     const from = this.values;
-    const stage = newStage(from, false);
+    const stage = createPipelineStage(from, false);
     this.modes.push({ mode, depth: 0, refused, stage, pipeline: { from }, from, cases: 0, isCompound: false });
   }
 

@@ -1,16 +1,16 @@
 /**
  * Builds a shell script in which user values are never parsed as code. Each value is assigned once, single-quoted, to a
  * variable, and the command contains only references, whose content the shell does not parse again. See
- * docs/decisions/017-user-tool-expressions.md.
+ * docs/design/decisions/017-user-tool-expressions.md.
  */
-import { type Spot, toolErrors } from '../errors.js';
-import type { Piece } from './marks.js';
-import type { Place } from './shell-frames.js';
+import { toolErrors, type WrapperLocation } from '../errors.js';
+import type { TaintFragment } from './marks.js';
+import type { ShellQuotingContext } from './shell-frames.js';
 import { ShellScanner } from './shell-scanner.js';
 
-export type ShellPart = { text: string } | { pieces: readonly Piece[]; spot: Spot };
+export type ShellPart = { text: string } | { pieces: readonly TaintFragment[]; spot: WrapperLocation };
 
-export interface ShellText {
+export interface SafeShellScript {
   /** The script to run: the variable assignments followed by the command. */
   script: string;
   /** The command with quoted values inlined. For display only; it is never run. */
@@ -27,10 +27,10 @@ const SCALAR = /^(?:-?\d+(?:\.\d+)?(?:e[-+]?\d+)?|true|false|null)$/i;
  * Builds the script and the display form of a command.
  * @throws `toolbox/expression` if a value would be executed as code
  */
-export function shellText(parts: readonly ShellPart[]): ShellText {
+export function buildSafeShellScript(parts: readonly ShellPart[]): SafeShellScript {
   const scanner = new ShellScanner();
   const names = new Map<string, string>();
-  const spots: Spot[] = [];
+  const spots: WrapperLocation[] = [];
   let script = '';
   let shown = '';
   const author = (text: string) => {
@@ -69,11 +69,11 @@ export function shellText(parts: readonly ShellPart[]): ShellText {
   return { script: `${assignments}${script}`, shown };
 }
 
-function expressionError({ file, line }: Spot, reason: string): Error {
+function expressionError({ file, line }: WrapperLocation, reason: string): Error {
   return toolErrors('expression', { file, line, reason });
 }
 
-type Quotes = Extract<Place, { quotes: unknown }>['quotes'];
+type Quotes = Extract<ShellQuotingContext, { quotes: unknown }>['quotes'];
 
 function reference(name: string, quotes: Quotes): string {
   switch (quotes) {

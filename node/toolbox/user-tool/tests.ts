@@ -2,13 +2,13 @@
  * Converts the `tests:` of a user-defined tool to `<test>` elements, so that both formats share a parser and runner.
  * Anything unconvertible is a problem of that test only.
  */
-import { printable } from '../../../protocol/runtime/errors.js';
+import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolTest } from '../wrapper/test-case.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
-import { ElementWriter } from './elements.js';
-import type { Path, YamlSource } from './yaml-source.js';
+import { UserToolXmlBuilder } from './elements.js';
+import type { YamlPath, YamlSource } from './yaml-source.js';
 
 type Fields = Record<string, unknown>;
 
@@ -38,7 +38,7 @@ export function readTests(
     problems.push(writer.problems);
     return element;
   });
-  const parent = new ElementWriter(source).make('tests', ['tests'], {}, written);
+  const parent = new UserToolXmlBuilder(source).make('tests', ['tests'], {}, written);
   return parseTests([parent]).map((test, index) => ({
     ...test,
     problems: [...test.problems, ...(problems[index] ?? []).map((message) => ({ ...test.spot, message }))],
@@ -47,13 +47,13 @@ export function readTests(
 
 class TestWriter {
   readonly problems: string[] = [];
-  private readonly writer: ElementWriter;
+  private readonly writer: UserToolXmlBuilder;
 
   constructor(source: YamlSource) {
-    this.writer = new ElementWriter(source);
+    this.writer = new UserToolXmlBuilder(source);
   }
 
-  test(test: Fields, parameters: readonly LoadedParameter[], path: Path): XmlElement {
+  test(test: Fields, parameters: readonly LoadedParameter[], path: YamlPath): XmlElement {
     for (const key of Object.keys(test)) if (!KNOWN.has(key)) this.addProblem(`the field "${key}" is not known`);
     const { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure } = test;
     const attributes = { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure };
@@ -66,7 +66,7 @@ class TestWriter {
     ]);
   }
 
-  private group(given: Fields, parameters: readonly LoadedParameter[], path: Path, depth: number): XmlElement[] {
+  private group(given: Fields, parameters: readonly LoadedParameter[], path: YamlPath, depth: number): XmlElement[] {
     if (depth > DEPTH_MAX) {
       this.addProblem('its inputs are nested too deeply');
       return [];
@@ -105,14 +105,14 @@ class TestWriter {
     });
   }
 
-  private plain(name: string, value: unknown, path: Path): XmlElement {
+  private plain(name: string, value: unknown, path: YamlPath): XmlElement {
     const isList = Array.isArray(value) || value === null;
     const attributes = isList ? { value_json: JSON.stringify(value) } : { value: String(value) };
     return this.writer.make('param', path, { name, ...attributes });
   }
 
   /** Converts a test's dataset input: a file name, a list of names, or Galaxy's `{class: File, path}`. */
-  private data(name: string, value: unknown, path: Path): XmlElement {
+  private data(name: string, value: unknown, path: YamlPath): XmlElement {
     if (Array.isArray(value)) {
       const files = value.map((one) => fileOf(one)?.value).filter((one) => one !== undefined);
       if (files.length < value.length) this.addProblem(`a file of the input "${name}" has no path`);
@@ -126,7 +126,7 @@ class TestWriter {
     return this.writer.make('param', path, { ...file, name }, edits);
   }
 
-  private collection(given: Fields, path: Path, depth: number): XmlElement {
+  private collection(given: Fields, path: YamlPath, depth: number): XmlElement {
     if (depth > DEPTH_MAX) this.addProblem('its collections are nested too deeply');
     const { collection_type: type, name, elements } = given;
     const inner = (depth > DEPTH_MAX ? [] : named(elements, 'identifier')).map(([identifier, value], index) => {
@@ -140,7 +140,7 @@ class TestWriter {
     return this.writer.make('collection', path, scalars({ type, name }), inner);
   }
 
-  private output(name: string, value: unknown, path: Path): XmlElement {
+  private output(name: string, value: unknown, path: YamlPath): XmlElement {
     if (typeof value === 'string') return this.writer.make('output', path, { name, file: value });
     const { asserts, elements, metadata, class: kind, path: file, element_count: count, ...fields } = fieldsOf(value);
     const children = [
@@ -157,7 +157,7 @@ class TestWriter {
     return this.writer.make('output_collection', path, { ...rest, type, name }, inner);
   }
 
-  private element(identifier: string, value: unknown, path: Path, depth: number): XmlElement {
+  private element(identifier: string, value: unknown, path: YamlPath, depth: number): XmlElement {
     const { elements, ...fields } = fieldsOf(value);
     const own = this.output(identifier, fields, path);
     const inner = (depth > DEPTH_MAX ? [] : named(elements, 'identifier')).map(([name, one], index) =>
@@ -169,11 +169,11 @@ class TestWriter {
   /**
    * Converts assertions written as `[{that: has_line, line: x}]`, `[{has_line: {line: x}}]` or `{has_line: {line: x}}`.
    */
-  private asserted(name: string, given: unknown, path: Path): XmlElement {
+  private asserted(name: string, given: unknown, path: YamlPath): XmlElement {
     return this.writer.make(name, path, {}, this.assertions(given, path, 0));
   }
 
-  private assertions(given: unknown, path: Path, depth: number): XmlElement[] {
+  private assertions(given: unknown, path: YamlPath, depth: number): XmlElement[] {
     if (depth > DEPTH_MAX) return [];
     const list = Array.isArray(given) ? given.map((one, index) => ({ one, at: [...path, index] })) : [];
     if (!Array.isArray(given))
@@ -191,7 +191,7 @@ class TestWriter {
   }
 
   private addProblem(message: string): void {
-    this.problems.push(printable(message));
+    this.problems.push(sanitiseForDisplay(message));
   }
 }
 

@@ -3,21 +3,21 @@
  * such a tool into the same structure as an XML wrapper. Only the command differs: it embeds JavaScript instead of
  * Cheetah.
  */
-import { check } from '../../../protocol/runtime/text/schema-words.js';
-import { malformed, unsupported } from '../errors.js';
-import type { ToolBody, ToolHead, UserCommand } from '../loaded.js';
+import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
+import type { ToolBody, ToolMetadata, UserToolCommand } from '../loaded.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
-import type { Note } from '../problem.js';
+import type { WrapperWarning } from '../problem.js';
 import { parseCitations, parseXrefs } from '../wrapper/about-xml.js';
-import { failureRules } from '../wrapper/failure-rules.js';
-import { profileOf } from '../wrapper/profile.js';
+import { parseFailureRules } from '../wrapper/failure-rules.js';
+import { resolveProfileRules } from '../wrapper/profile.js';
 import type { ToolTest } from '../wrapper/test-case.js';
-import { ElementWriter } from './elements.js';
-import { inputNames, parseExpressions } from './expression.js';
+import { UserToolXmlBuilder } from './elements.js';
+import { findReferencedInputs, parseExpressions } from './expression.js';
 import { type UserToolFile, userToolSchema } from './schema.js';
 import { readTests } from './tests.js';
-import { type Path, YamlSource } from './yaml-source.js';
+import { type YamlPath, YamlSource } from './yaml-source.js';
 
 export interface UserToolOptions {
   file: string;
@@ -39,15 +39,15 @@ export function looksLikeUserTool(text: string): boolean {
  * Parses a GalaxyUserTool definition.
  * @throws `toolbox/wrapper`, `toolbox/unsupported`
  */
-export function readUserTool(text: string, options: UserToolOptions): { head: ToolHead; body: ToolBody } {
+export function readUserTool(text: string, options: UserToolOptions): { head: ToolMetadata; body: ToolBody } {
   const source = new YamlSource(text, options.file);
   const file = validateDefinition(source);
-  const notes: Note[] = [];
-  const writer = new ElementWriter(source);
+  const notes: WrapperWarning[] = [];
+  const writer = new UserToolXmlBuilder(source);
   const root = source.spot([]);
   const id = file.id ?? options.id;
-  if (id === undefined) throw malformed('the tool has no id', root);
-  const profile = profileOf(file.profile ?? PROFILE, undefined, source.spot(['profile']));
+  if (id === undefined) throw invalidWrapperError('the tool has no id', root);
+  const profile = resolveProfileRules(file.profile ?? PROFILE, undefined, source.spot(['profile']));
   // An empty text parameter stays an empty string, because JavaScript has no None.
   const rules = { ...profile, emptyTextIsNone: false };
   const inputs = parseInputs(writer.inputs(file), { sanitize: true, check: options.check, rules });
@@ -96,7 +96,7 @@ export function readUserTool(text: string, options: UserToolOptions): { head: To
       userCommand: command,
       configFiles: [],
       environment: [],
-      failureRules: failureRules(undefined, [], rules, notes),
+      failureRules: parseFailureRules(undefined, [], rules, notes),
       rules,
       home: 'job',
       versionCommand: undefined,
@@ -113,15 +113,15 @@ export function readUserTool(text: string, options: UserToolOptions): { head: To
 function validateDefinition(source: YamlSource): UserToolFile {
   const { value } = source;
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isMap) throw malformed('the top level is not a YAML mapping', source.spot([]));
+  if (!isMap) throw invalidWrapperError('the top level is not a YAML mapping', source.spot([]));
   const fields: Record<string, unknown> = { ...value };
   for (const name of ['inputs', 'outputs']) fields[name] = asList(fields[name]);
-  const { data, problem } = check(userToolSchema, fields);
+  const { data, problem } = validateWithSchema(userToolSchema, fields);
   if (problem === undefined) return data;
-  const path: Path = problem.keys;
+  const path: YamlPath = problem.keys;
   const unknown = /unknown fields? [“"']?([\w$-]+)/.exec(problem.reason)?.[1];
   const spot = unknown === undefined ? source.spot(path) : source.keySpot(path, unknown);
-  throw malformed(`${problem.path || 'the tool'} ${problem.reason}`, spot);
+  throw invalidWrapperError(`${problem.path || 'the tool'} ${problem.reason}`, spot);
 }
 
 function asList(value: unknown): unknown {
@@ -130,7 +130,7 @@ function asList(value: unknown): unknown {
 }
 
 /** Returns the tool's container images as requirements. */
-function requirementsOf({ container, requirements }: UserToolFile): ToolHead['requirements'] {
+function requirementsOf({ container, requirements }: UserToolFile): ToolMetadata['requirements'] {
   const images: { type: string; name: string }[] = container ? [{ type: 'docker', name: container }] : [];
   for (const one of requirements ?? []) {
     if (one.type === 'container') images.push({ type: one.container.type, name: one.container.container_id });
@@ -138,18 +138,18 @@ function requirementsOf({ container, requirements }: UserToolFile): ToolHead['re
   return images.map(({ type, name }) => ({ name, version: undefined, type }));
 }
 
-function commandOf(file: UserToolFile, source: YamlSource): UserCommand {
-  const parts = (path: Path, text: string) => {
+function commandOf(file: UserToolFile, source: YamlSource): UserToolCommand {
+  const parts = (path: YamlPath, text: string) => {
     const { spot, isBlock } = source.textSpot(path);
     return parseExpressions(text, spot, isBlock);
   };
   const configFiles = (file.configfiles ?? []).map(({ content, name, filename }, index) => {
     const path = ['configfiles', index];
     if (filename && !/^\w[\w.-]*$/.test(filename)) {
-      throw malformed(`"${filename}" is not a valid config file name`, source.spot([...path, 'filename']));
+      throw invalidWrapperError(`"${filename}" is not a valid config file name`, source.spot([...path, 'filename']));
     }
     const known = filename ?? name;
-    if (!known) throw malformed('a config file has no name or filename', source.spot(path));
+    if (!known) throw invalidWrapperError('a config file has no name or filename', source.spot(path));
     return { name: name ?? known, filename: filename ?? undefined, parts: parts([...path, 'content'], content) };
   });
   const libraries = (file.requirements ?? []).flatMap((one, index) =>
@@ -170,31 +170,31 @@ function checkOutputs(file: UserToolFile, source: YamlSource): void {
     const spot = source.spot(['outputs', index]);
     const discovers = (output.discover_datasets?.length ?? 0) > 0;
     if (output.type === 'data' && !output.from_work_dir && !discovers) {
-      throw malformed(`the output ${output.name} has neither from_work_dir nor discover_datasets`, spot);
+      throw invalidWrapperError(`the output ${output.name} has neither from_work_dir nor discover_datasets`, spot);
     }
     if (output.type === 'collection' && !discovers) {
-      throw malformed(`the output ${output.name} has no discover_datasets`, spot);
+      throw invalidWrapperError(`the output ${output.name} has no discover_datasets`, spot);
     }
     for (const field of ['format_source', 'metadata_source'] as const) {
       const name = output[field];
       if (!name) continue;
       const type = inputs.get(name.split(/[|.]/)[0] ?? '')?.type;
-      if (type === undefined) throw malformed(`${field} refers to the unknown input "${name}"`, spot);
+      if (type === undefined) throw invalidWrapperError(`${field} refers to the unknown input "${name}"`, spot);
       if (type === 'text' || type === 'select' || type === 'boolean' || type === 'integer' || type === 'float') {
-        throw malformed(`${field} refers to "${name}", which is not a dataset input`, spot);
+        throw invalidWrapperError(`${field} refers to "${name}", which is not a dataset input`, spot);
       }
     }
   }
 }
 
-function checkNames(file: UserToolFile, command: UserCommand): void {
+function checkNames(file: UserToolFile, command: UserToolCommand): void {
   const known = new Set((file.inputs ?? []).map(({ name }) => name));
   for (const part of [command.parts, ...command.configFiles.map(({ parts }) => parts)].flat()) {
     if (!('expression' in part)) continue;
     const { code, spot } = part.expression;
-    const missing = inputNames(code).find((name) => !known.has(name));
+    const missing = findReferencedInputs(code).find((name) => !known.has(name));
     if (missing !== undefined)
-      throw malformed(`an expression uses inputs.${missing}, but there is no such input`, spot);
-    if (/(?<![\w$.])outputs\./.test(code)) throw unsupported('outputs in an expression', spot);
+      throw invalidWrapperError(`an expression uses inputs.${missing}, but there is no such input`, spot);
+    if (/(?<![\w$.])outputs\./.test(code)) throw unsupportedFeatureError('outputs in an expression', spot);
   }
 }

@@ -8,9 +8,9 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, UserToolRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { uuidOf } from '../../formats/uuid.js';
+import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { toolErrors } from '../errors.js';
-import { checkPatterns } from '../parameters/pattern-limit.js';
+import { enforceRegexBudget } from '../parameters/pattern-limit.js';
 import type { Tool, Toolbox } from '../tool.js';
 
 export interface UserToolsDeps {
@@ -48,7 +48,7 @@ export class UserTools {
   list(view: AccountView, active: boolean): UserTool[] {
     return [...view.list('userTool')]
       .filter((record) => record.active === active)
-      .map((record) => ({ uuid: uuidOf(record.id), record }))
+      .map((record) => ({ uuid: deriveDatasetUuid(record.id), record }))
       .reverse();
   }
 
@@ -70,7 +70,7 @@ export class UserTools {
     const found = find(view, uuid);
     if (found === undefined || !found.record.active) return undefined;
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
-    return ownTool(this.deps.toolbox, view, uuid);
+    return loadAccountUserTool(this.deps.toolbox, view, uuid);
   }
 
   /**
@@ -79,7 +79,7 @@ export class UserTools {
    */
   async read(caller: { admin: boolean }, representation: JsonObject): Promise<Tool> {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
-    return this.load(uuidOf(this.deps.ids.next()), representation);
+    return this.load(deriveDatasetUuid(this.deps.ids.next()), representation);
   }
 
   async create(
@@ -90,13 +90,13 @@ export class UserTools {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
     const { representation, active, hidden } = given;
     const id = this.deps.ids.next();
-    await this.load(uuidOf(id), representation);
+    await this.load(deriveDatasetUuid(id), representation);
     const payload = { id, createdAt: this.deps.clock.now(), representation, active, hidden };
     await this.deps.log.append(account, (view) => {
       if (this.list(view, true).length >= ACTIVE_MAX) throw toolErrors('user-tools-many', { max: ACTIVE_MAX });
       return [{ type: 'user_tool.created', payload }];
     });
-    return this.get(await this.deps.log.view(account), uuidOf(id));
+    return this.get(await this.deps.log.view(account), deriveDatasetUuid(id));
   }
 
   /** Deactivates a tool. It is no longer listed, but its queued jobs still run. */
@@ -109,7 +109,7 @@ export class UserTools {
   private async load(uuid: string, representation: JsonObject): Promise<Tool> {
     const bytes = Buffer.byteLength(JSON.stringify(representation));
     if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
-    checkPatterns(representation, 'The tool');
+    enforceRegexBudget(representation, 'The tool');
     const { toolbox } = this.deps;
     const tool = toolbox.ofUser?.(uuid, representation);
     if (tool === undefined) throw toolErrors('user-tools-off');
@@ -119,13 +119,17 @@ export class UserTools {
 }
 
 /** Loads an account's user-defined tool by UUID for a job, even if the tool is deactivated. */
-export function ownTool(toolbox: Pick<Toolbox, 'ofUser'>, view: AccountView, uuid: string): Tool | undefined {
+export function loadAccountUserTool(
+  toolbox: Pick<Toolbox, 'ofUser'>,
+  view: AccountView,
+  uuid: string,
+): Tool | undefined {
   const found = find(view, uuid);
   return found && toolbox.ofUser?.(found.uuid, found.record.representation);
 }
 
 function find(view: AccountView, uuid: string): UserTool | undefined {
   if (!/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid)) return undefined;
-  for (const record of view.list('userTool')) if (uuidOf(record.id) === uuid) return { uuid, record };
+  for (const record of view.list('userTool')) if (deriveDatasetUuid(record.id) === uuid) return { uuid, record };
   return undefined;
 }

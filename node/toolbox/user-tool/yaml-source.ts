@@ -3,10 +3,10 @@
  * they let a small file expand enormously.
  */
 import { isMap, isPair, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml';
-import { printable } from '../../../protocol/runtime/errors.js';
-import { malformed, type Spot } from '../errors.js';
+import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
+import { invalidWrapperError, type WrapperLocation } from '../errors.js';
 
-export type Path = readonly PropertyKey[];
+export type YamlPath = readonly PropertyKey[];
 
 const BYTES_MAX = 1024 * 1024;
 const DEPTH_MAX = 50;
@@ -24,33 +24,36 @@ export class YamlSource {
     readonly text: string,
     readonly file: string,
   ) {
-    if (text.length > BYTES_MAX) throw malformed(`it is larger than ${BYTES_MAX} bytes`, { file, line: 1 });
+    if (text.length > BYTES_MAX) throw invalidWrapperError(`it is larger than ${BYTES_MAX} bytes`, { file, line: 1 });
     try {
       const document = parseDocument(text, { lineCounter: this.lines, uniqueKeys: true, prettyErrors: false });
       const [error] = document.errors;
       if (error) {
         const { line, col } = this.lines.linePos(error.pos[0]);
         const deep = /call stack/.test(error.message);
-        const reason = deep ? 'it is nested too deeply' : `it is not well-formed YAML: ${printable(error.message)}`;
-        throw malformed(reason, { file, line, column: col });
+        const reason = deep
+          ? 'it is nested too deeply'
+          : `it is not well-formed YAML: ${sanitiseForDisplay(error.message)}`;
+        throw invalidWrapperError(reason, { file, line, column: col });
       }
       this.root = document.contents;
       checkDepth(this.root, 0);
       this.value = document.toJS({ maxAliasCount: 0 });
     } catch (error) {
-      if (error instanceof RangeError) throw malformed('it is nested too deeply', { file, line: 1 });
-      if (error instanceof ReferenceError) throw malformed('YAML aliases (*name) are not allowed', { file, line: 1 });
+      if (error instanceof RangeError) throw invalidWrapperError('it is nested too deeply', { file, line: 1 });
+      if (error instanceof ReferenceError)
+        throw invalidWrapperError('YAML aliases (*name) are not allowed', { file, line: 1 });
       throw error;
     }
   }
 
   /** Returns the location of the value at `path`, or of its deepest existing ancestor. */
-  spot(path: Path): Spot {
+  spot(path: YamlPath): WrapperLocation {
     return { file: this.file, ...this.at(this.find(path).start) };
   }
 
   /** Returns the location of a key in the mapping at `path`. */
-  keySpot(path: Path, key: string): Spot {
+  keySpot(path: YamlPath, key: string): WrapperLocation {
     const { node } = this.find(path);
     const pair = isMap(node)
       ? node.items.find((item) => isScalar(item.key) && String(item.key.value) === key)
@@ -62,7 +65,7 @@ export class YamlSource {
   /**
    * Returns where a string's content starts: below the header for a block scalar (`|`), otherwise at the scalar itself.
    */
-  textSpot(path: Path): { spot: Spot; isBlock: boolean } {
+  textSpot(path: YamlPath): { spot: WrapperLocation; isBlock: boolean } {
     const { node } = this.find(path);
     const spot = this.spot(path);
     const isBlock = isScalar(node) && node.type === 'BLOCK_LITERAL';
@@ -74,7 +77,7 @@ export class YamlSource {
     return { line: Math.max(1, line), column: Math.max(1, col) };
   }
 
-  private find(path: Path): { node: Node | null; start: number } {
+  private find(path: YamlPath): { node: Node | null; start: number } {
     let node = this.root;
     let start = node?.range?.[0] ?? 0;
     for (const key of path) {

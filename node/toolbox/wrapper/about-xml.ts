@@ -1,8 +1,8 @@
 /** Parses a tool's `<citations>`, `<creator>` and `<xrefs>`. */
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { Creator } from '../loaded.js';
-import type { Note } from '../problem.js';
-import { elements, textOf, type XmlElement } from './wrapper-xml.js';
+import type { ToolCreator } from '../loaded.js';
+import type { WrapperWarning } from '../problem.js';
+import { childElements, elementText, type XmlElement } from './wrapper-xml.js';
 
 const CITATION_CHARS_MAX = 20_000;
 const ATTRIBUTE_CHARS_MAX = 1000;
@@ -25,10 +25,13 @@ const CREATOR_ATTRIBUTES = new Set([
 ]);
 
 /** Parses citations and normalises DOIs. Entries that are neither a DOI nor BibTeX are skipped with a warning. */
-export function parseCitations(parent: XmlElement | undefined, notes: Note[]): { type: string; content: string }[] {
-  return elements(parent, 'citation').flatMap((child) => {
+export function parseCitations(
+  parent: XmlElement | undefined,
+  notes: WrapperWarning[],
+): { type: string; content: string }[] {
+  return childElements(parent, 'citation').flatMap((child) => {
     const { type = 'doi' } = child.attributes;
-    const text = clean(textOf(child)).trim().slice(0, CITATION_CHARS_MAX);
+    const text = clean(elementText(child)).trim().slice(0, CITATION_CHARS_MAX);
     const leaveOut = (message: string) => {
       notes.push({ file: child.file, line: child.line, message });
       return [];
@@ -44,14 +47,14 @@ export function parseCitations(parent: XmlElement | undefined, notes: Note[]): {
 }
 
 export function parseXrefs(parent: XmlElement | undefined): { reftype: string; value: string }[] {
-  return elements(parent, 'xref').flatMap((xref) => {
-    const [reftype = '', value] = [xref.attributes.type, clean(textOf(xref)).trim()];
+  return childElements(parent, 'xref').flatMap((xref) => {
+    const [reftype = '', value] = [xref.attributes.type, clean(elementText(xref)).trim()];
     return reftype === '' || value === '' ? [] : [{ reftype, value }];
   });
 }
 
-export function parseCreators(parent: XmlElement | undefined): Creator[] {
-  return elements(parent).flatMap((child): Creator[] => {
+export function parseCreators(parent: XmlElement | undefined): ToolCreator[] {
+  return childElements(parent).flatMap((child): ToolCreator[] => {
     if (child.name !== 'person' && child.name !== 'organization') return [];
     const attributes: Record<string, string> = {};
     for (const [key, value] of Object.entries(child.attributes)) {

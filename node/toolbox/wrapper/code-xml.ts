@@ -1,10 +1,10 @@
 /** `<code>`: a Python file with hooks that Galaxy calls around a job. They run in the bounded interpreter (code-hooks.ts). */
-import { define } from '../cheetah/functions.js';
+import { defineBuiltin } from '../cheetah/functions.js';
 import { type CompiledModule, compileModule, TemplateError } from '../cheetah/template.js';
-import { unsupported } from '../errors.js';
-import type { Note } from '../problem.js';
-import type { Expanded } from './macros.js';
-import { elements, type XmlElement } from './wrapper-xml.js';
+import { unsupportedFeatureError } from '../errors.js';
+import type { WrapperWarning } from '../problem.js';
+import type { ExpandedWrapper } from './macros.js';
+import { childElements, type XmlElement } from './wrapper-xml.js';
 
 const EVENTS = ['validate_input', 'exec_before_job', 'exec_before_process', 'exec_after_process'] as const;
 
@@ -16,25 +16,28 @@ export interface CodeHook {
 }
 
 /** Alias for `__class__` on the objects passed to hooks, because the interpreter forbids the real name. */
-export const CLASS_ATTRIBUTE = 'its_class';
-const GALAXY_CLASSES = new Map([['DataToolParameter', define('DataToolParameter', '', () => null, true)]]);
+export const CLASS_ATTRIBUTE_ALIAS = 'its_class';
+const GALAXY_CLASSES = new Map([['DataToolParameter', defineBuiltin('DataToolParameter', '', () => null, true)]]);
 /** Matches hook code that sets an output's datatype or metadata, the only supported kind of `exec_` hook. */
 const SETS_OUTPUTS = /\bchange_datatype\(|\.metadata\.\w+\s*=[^=]/;
 
-export function parseHooks({ root, codeText }: Expanded, notes: Note[]): CodeHook[] {
-  return elements(root, 'code').flatMap((code) => {
+export function parseHooks({ root, codeText }: ExpandedWrapper, notes: WrapperWarning[]): CodeHook[] {
+  return childElements(root, 'code').flatMap((code) => {
     const text = codeText?.(code);
-    if (text === undefined) throw unsupported('<code>', code);
+    if (text === undefined) throw unsupportedFeatureError('<code>', code);
     return hooksIn(code, text, notes);
   });
 }
 
-function hooksIn(code: XmlElement, text: string, notes: Note[]): CodeHook[] {
+function hooksIn(code: XmlElement, text: string, notes: WrapperWarning[]): CodeHook[] {
   const note = (message: string) => {
     notes.push({ file: code.file, line: code.line, message });
     return [];
   };
-  const renamed = Object.assign({}, ...elements(code).map(({ attributes }) => attributes)) as Record<string, string>;
+  const renamed = Object.assign({}, ...childElements(code).map(({ attributes }) => attributes)) as Record<
+    string,
+    string
+  >;
   const bodies = new Map(
     text
       .split(/^[ \t]*def[ \t]+/m)
@@ -48,15 +51,15 @@ function hooksIn(code: XmlElement, text: string, notes: Note[]): CodeHook[] {
     return note('the Python in <code> is not run: users must type values instead of selecting from its options');
   const aroundJob = hooks.filter(({ event }) => event !== 'validate_input');
   const refused = aroundJob.find(({ name }) => !SETS_OUTPUTS.test(bodies.get(name) ?? ''));
-  if (refused) throw unsupported(`<code> with the hook ${refused.event}`, code);
+  if (refused) throw unsupportedFeatureError(`<code> with the hook ${refused.event}`, code);
   try {
     const place = { file: code.attributes.file ?? code.file, line: 1 };
-    const module = compileModule(text.replaceAll('.__class__', `.${CLASS_ATTRIBUTE}`), place, GALAXY_CLASSES);
+    const module = compileModule(text.replaceAll('.__class__', `.${CLASS_ATTRIBUTE_ALIAS}`), place, GALAXY_CLASSES);
     return hooks.map((hook) => ({ ...hook, module }));
   } catch (error) {
     if (!(error instanceof TemplateError)) throw error;
     if (aroundJob.length > 0)
-      throw unsupported(`<code> with Python outside the supported subset (${error.message})`, code);
+      throw unsupportedFeatureError(`<code> with Python outside the supported subset (${error.message})`, code);
     return note(`the validation hook in <code> is not run: ${error.message}`);
   }
 }

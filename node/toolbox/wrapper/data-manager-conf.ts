@@ -5,13 +5,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { malformed, type Spot, unsupported } from '../errors.js';
-import { templateAt } from './source-template.js';
-import { outside } from './sources.js';
-import { element, elements, flag, parseXml, textOf, type XmlElement } from './wrapper-xml.js';
+import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
+import { compileAttributeTemplate } from './source-template.js';
+import { isOutsideFolder } from './sources.js';
+import { childElement, childElements, elementText, parseXml, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
 const CONF_NAME = 'data_manager_conf.xml';
-export const DATA_MANAGER = 'manage_data';
+export const DATA_MANAGER_TOOL_TYPE = 'manage_data';
 export const DATA_MANAGERS_SECTION = { id: 'data_managers', name: 'Data Managers' };
 
 /** The source or target of a `<move>`. `base` and `path` are templates, empty if not specified. */
@@ -32,21 +32,21 @@ export const dataManager = z.object({
   undeclaredTables: z.boolean(),
 });
 export type DataManager = z.output<typeof dataManager>;
-export type ManagedColumn = z.output<typeof column>;
+export type DataManagerColumn = z.output<typeof column>;
 
 /**
  * Reads a wrapper's entry from the nearest `data_manager_conf.xml` in its folder or a parent within `boundary`.
  * @throws `toolbox/wrapper`, `toolbox/unsupported`, `toolbox/template`
  */
-export function dataManagerOf(wrapper: Spot, boundary: string): DataManager {
+export function readDataManagerConfig(wrapper: WrapperLocation, boundary: string): DataManager {
   const path = resolve(wrapper.file);
-  for (let folder = dirname(path); !outside(boundary, folder); folder = dirname(folder)) {
+  for (let folder = dirname(path); !isOutsideFolder(boundary, folder); folder = dirname(folder)) {
     const entry = findEntry(join(folder, CONF_NAME), path);
     if (entry !== undefined) return parseEntry(entry);
     if (folder === dirname(folder)) break;
   }
-  throw malformed(
-    `a tool with tool_type="${DATA_MANAGER}" needs an entry in a ${CONF_NAME} in its folder or a parent folder`,
+  throw invalidWrapperError(
+    `a tool with tool_type="${DATA_MANAGER_TOOL_TYPE}" needs an entry in a ${CONF_NAME} in its folder or a parent folder`,
     wrapper,
   );
 }
@@ -57,8 +57,8 @@ export function dataManagerOf(wrapper: Spot, boundary: string): DataManager {
  */
 function findEntry(file: string, wrapper: string): XmlElement | undefined {
   if (!existsSync(file)) return undefined;
-  const entries = elements(parseXml(readFileSync(file), file), 'data_manager');
-  const named = (entry: XmlElement) => entry.attributes.tool_file ?? element(entry, 'tool')?.attributes.file ?? '';
+  const entries = childElements(parseXml(readFileSync(file), file), 'data_manager');
+  const named = (entry: XmlElement) => entry.attributes.tool_file ?? childElement(entry, 'tool')?.attributes.file ?? '';
   return (
     entries.find((entry) => resolve(dirname(file), named(entry)) === wrapper) ??
     entries.find((entry) => basename(named(entry)) === basename(wrapper))
@@ -67,47 +67,49 @@ function findEntry(file: string, wrapper: string): XmlElement | undefined {
 
 function parseEntry(entry: XmlElement): DataManager {
   return {
-    undeclaredTables: flag(entry.attributes.undeclared_tables, false),
-    tables: elements(entry, 'data_table').map((table) => ({
+    undeclaredTables: parseXmlBoolean(entry.attributes.undeclared_tables, false),
+    tables: childElements(entry, 'data_table').map((table) => ({
       name: nameOf(table),
-      columns: elements(element(table, 'output'), 'column').map(parseColumn),
+      columns: childElements(childElement(table, 'output'), 'column').map(parseColumn),
     })),
   };
 }
 
-function parseColumn(given: XmlElement): ManagedColumn {
+function parseColumn(given: XmlElement): DataManagerColumn {
   const spot = { file: given.file, line: given.line };
   const checked = (text = '') => {
-    templateAt(text, spot, { check: true, python: 3 });
+    compileAttributeTemplate(text, spot, { check: true, python: 3 });
     return text.trim();
   };
   const placeOf = (one: XmlElement | undefined) => ({
     base: checked(one?.attributes.base),
-    path: checked(textOf(one)),
+    path: checked(elementText(one)),
   });
   const { data_table_name: tableName = nameOf(given), output_ref: output } = given.attributes;
   return {
-    ...{ name: nameOf(given), tableName, spot },
+    name: nameOf(given),
+    tableName,
+    spot,
     ...(output === undefined ? {} : { output }),
-    moves: elements(given, 'move').map((move) => ({
-      source: placeOf(element(move, 'source')),
-      target: placeOf(element(move, 'target')),
-      relativeLinks: flag(move.attributes.relativize_symlinks, false),
+    moves: childElements(given, 'move').map((move) => ({
+      source: placeOf(childElement(move, 'source')),
+      target: placeOf(childElement(move, 'target')),
+      relativeLinks: parseXmlBoolean(move.attributes.relativize_symlinks, false),
     })),
-    translations: elements(given, 'value_translation')
-      .filter((one) => textOf(one).trim() !== '')
+    translations: childElements(given, 'value_translation')
+      .filter((one) => elementText(one).trim() !== '')
       .map((one) => {
         const { type = 'template' } = one.attributes;
-        const text = textOf(one).trim();
+        const text = elementText(one).trim();
         if (type === 'template') return { kind: 'template', text: checked(text) };
         if (type === 'function' && text === 'abspath') return { kind: 'abspath', text };
-        throw unsupported(`the value translation "${text}" of type "${type}"`, one);
+        throw unsupportedFeatureError(`the value translation "${text}" of type "${type}"`, one);
       }),
   };
 }
 
 function nameOf(given: XmlElement): string {
   const { name } = given.attributes;
-  if (!name) throw malformed(`a <${given.name}> has no name`, given);
+  if (!name) throw invalidWrapperError(`a <${given.name}> has no name`, given);
   return name;
 }

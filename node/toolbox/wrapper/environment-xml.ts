@@ -1,46 +1,51 @@
 /** Parses a wrapper's `<environment_variables>` and `<configfiles>`. */
-import { malformed, unsupported } from '../errors.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ConfigFile, EnvironmentVariable } from '../loaded.js';
-import { INJECT_PATH, INTERACTIVE } from './entry-point-xml.js';
-import { type Rendering, templateIn } from './source-template.js';
-import { elements, flag, textOf, type XmlElement } from './wrapper-xml.js';
+import { INJECT_ENTRY_POINT_PATH, INTERACTIVE_TOOL_TYPE } from './entry-point-xml.js';
+import { compileElementTemplate, type WrapperTemplateOptions } from './source-template.js';
+import { childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
 export function parseEnvironment(
   parent: XmlElement | undefined,
-  rendering: Rendering,
+  rendering: WrapperTemplateOptions,
   toolType?: string,
 ): EnvironmentVariable[] {
-  return elements(parent, 'environment_variable').flatMap((child) => {
+  return childElements(parent, 'environment_variable').flatMap((child) => {
     const { name, inject } = child.attributes;
     // Variables that receive an entry point's path are handled in entry-point-xml.ts.
-    const isPath = inject === INJECT_PATH && toolType === INTERACTIVE;
+    const isPath = inject === INJECT_ENTRY_POINT_PATH && toolType === INTERACTIVE_TOOL_TYPE;
     if (inject !== undefined && inject !== '' && !isPath) {
       // Never inject the user's API key or token: the job could then impersonate the user on any node.
-      throw unsupported(`inject="${inject}" (passing the user's secrets or addresses to the job)`, child);
+      throw unsupportedFeatureError(`inject="${inject}" (passing the user's secrets or addresses to the job)`, child);
     }
     if (!name || !/^[A-Za-z_]\w*$/.test(name))
-      throw malformed(`"${name ?? ''}" is not a valid environment variable name`, child);
+      throw invalidWrapperError(`"${name ?? ''}" is not a valid environment variable name`, child);
     if (isPath) return [];
-    return { name, template: templateIn(child, rendering), strip: flag(child.attributes.strip, false) };
+    return {
+      name,
+      template: compileElementTemplate(child, rendering),
+      strip: parseXmlBoolean(child.attributes.strip, false),
+    };
   });
 }
 
 const DATA_STYLES = new Set(['', 'paths', 'staging_path_and_source_path']);
 
-export function parseConfigFiles(parent: XmlElement | undefined, rendering: Rendering): ConfigFile[] {
-  return elements(parent).map((child, index): ConfigFile => {
+export function parseConfigFiles(parent: XmlElement | undefined, rendering: WrapperTemplateOptions): ConfigFile[] {
+  return childElements(parent).map((child, index): ConfigFile => {
     const { filename, name = filename ?? `config_${index}` } = child.attributes;
     if (filename !== undefined && !/^\w[\w.-]*$/.test(filename)) {
-      throw malformed(`"${filename}" is not a valid config file name`, child);
+      throw invalidWrapperError(`"${filename}" is not a valid config file name`, child);
     }
-    if (!/^\w[\w.-]*$/.test(name)) throw malformed(`"${name}" is not a valid config file name`, child);
+    if (!/^\w[\w.-]*$/.test(name)) throw invalidWrapperError(`"${name}" is not a valid config file name`, child);
     switch (child.name) {
       case 'configfile':
-        return { kind: 'template', name, filename, template: templateIn(child, rendering) };
+        return { kind: 'template', name, filename, template: compileElementTemplate(child, rendering) };
       case 'inputs': {
         const style = child.attributes.data_style ?? '';
-        if (!DATA_STYLES.has(style)) throw unsupported(`data_style="${style}"`, child);
-        if (textOf(child).trim() !== '') throw unsupported('<inputs> with text in <configfiles>', child);
+        if (!DATA_STYLES.has(style)) throw unsupportedFeatureError(`data_style="${style}"`, child);
+        if (elementText(child).trim() !== '')
+          throw unsupportedFeatureError('<inputs> with text in <configfiles>', child);
         return {
           kind: 'inputs',
           name: child.attributes.name ?? filename ?? 'inputs',
@@ -50,7 +55,7 @@ export function parseConfigFiles(parent: XmlElement | undefined, rendering: Rend
         };
       }
       default:
-        throw unsupported(`<${child.name}> in <configfiles>`, child);
+        throw unsupportedFeatureError(`<${child.name}> in <configfiles>`, child);
     }
   });
 }

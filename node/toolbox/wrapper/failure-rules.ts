@@ -1,10 +1,10 @@
 /** Builds the rules that detect job failure, from `<stdio>`, `detect_errors` and the profile's default. */
-import { malformed, unsupported } from '../errors.js';
-import { pythonPattern } from '../parameters/python-pattern.js';
-import type { Note } from '../problem.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
+import { compilePythonPattern } from '../parameters/python-pattern.js';
+import type { WrapperWarning } from '../problem.js';
 import type { FailureRule } from '../tool.js';
 import type { ProfileRules } from './profile.js';
-import { elements, type XmlElement } from './wrapper-xml.js';
+import { childElements, type XmlElement } from './wrapper-xml.js';
 
 /** Finite limits for open-ended exit code ranges, because the rules are serialised for another process. */
 const LOWEST = -2147483648;
@@ -45,13 +45,13 @@ const ANY_STDERR: FailureRule = {
  * Builds a tool's failure rules as Galaxy does: `<stdio>` first, then those of `detect_errors`, or the profile's
  * default if there is neither. If no rules result, any output on standard error is a failure.
  */
-export function failureRules(
+export function parseFailureRules(
   command: XmlElement | undefined,
   stdio: readonly XmlElement[],
   profile: Pick<ProfileRules, 'stderrIsFailure'>,
-  notes: Note[],
+  notes: WrapperWarning[],
 ): FailureRule[] {
-  const own = stdio.flatMap((one) => elements(one)).flatMap((child) => parseRule(child, notes));
+  const own = stdio.flatMap((one) => childElements(one)).flatMap((child) => parseRule(child, notes));
   const rules = [...own, ...getDetectErrorsRules(command, stdio.length > 0, profile)];
   return rules.length > 0 ? rules : [ANY_STDERR];
 }
@@ -70,7 +70,7 @@ function getDetectErrorsRules(
     case 'aggressive':
       return [...AGGRESSIVE, ...nonZero];
     default:
-      throw unsupported(`detect_errors="${detect}"`, command as XmlElement);
+      throw unsupportedFeatureError(`detect_errors="${detect}"`, command as XmlElement);
   }
 }
 
@@ -79,12 +79,12 @@ function outOfMemory(command: XmlElement | undefined): FailureRule[] {
   if (command === undefined || written === undefined) return [];
   const code = Number(written);
   if (written.trim() === '' || !Number.isInteger(code)) {
-    throw malformed(`oom_exit_code="${written}" is not a whole number`, command);
+    throw invalidWrapperError(`oom_exit_code="${written}" is not a whole number`, command);
   }
   return [{ when: 'exit-code', from: code, to: code, level: 'fatal_oom', description: 'Out of memory error occurred' }];
 }
 
-function parseRule(given: XmlElement, notes: Note[]): FailureRule[] {
+function parseRule(given: XmlElement, notes: WrapperWarning[]): FailureRule[] {
   const { file, line } = given;
   const level = levelOf(given);
   const description = given.attributes.desc ?? given.attributes.description ?? '';
@@ -94,9 +94,9 @@ function parseRule(given: XmlElement, notes: Note[]): FailureRule[] {
     return [];
   }
   const { match } = given.attributes;
-  if (match === undefined) throw malformed('a <regex> has no match attribute', given);
+  if (match === undefined) throw invalidWrapperError('a <regex> has no match attribute', given);
   // Compile only to validate the pattern at load time; the rule carries its Python source.
-  pythonPattern(match, given);
+  compilePythonPattern(match, given);
   return [{ when: 'output', source: sourceOf(given), pattern: match, level, description }];
 }
 
@@ -127,10 +127,10 @@ function levelOf(given: XmlElement): Level {
 function rangeOf(given: XmlElement): { from: number; to: number } {
   const text = (given.attributes.range ?? given.attributes.value ?? '').replace(/\s+/g, '');
   const found = /^(?:(-?\d+)|(-?\d*):(-?\d*))$/.exec(text);
-  if (!found) throw malformed(`the exit code range "${text}" is not valid`, given);
+  if (!found) throw invalidWrapperError(`the exit code range "${text}" is not valid`, given);
   if (found[1] !== undefined) return { from: Number(found[1]), to: Number(found[1]) };
   const from = found[2] ? Number(found[2]) : LOWEST;
   const to = found[3] ? Number(found[3]) : HIGHEST;
-  if (from > to) throw malformed(`the exit code range "${text}" is empty`, given);
+  if (from > to) throw invalidWrapperError(`the exit code range "${text}" is empty`, given);
   return { from, to };
 }

@@ -10,17 +10,17 @@ import { stringify } from 'yaml';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { SAMPLE_NAME } from '../data-tables/sample-tables.js';
+import { SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
 import { toolErrors } from '../errors.js';
 import type { ToolProblem } from '../problem.js';
 import type { Tool } from '../tool.js';
 import { createToolbox } from '../toolbox.js';
-import { gatherImports, importBoundary, SourceLibrary, type WrapperSources } from './sources.js';
-import { readSections, type Section } from './tool-folder.js';
+import { gatherImports, getImportRootFolder, SourceFileCache, type WrapperSources } from './sources.js';
+import { readSections, type ToolboxSection } from './tool-folder.js';
 import { isYaml } from './wrapper-file.js';
 import { parseXml } from './wrapper-xml.js';
 
-export interface Installed {
+export interface ToolInstallResult {
   /** The folder that the tools were installed into. */
   folder: string;
   tools: Tool[];
@@ -33,7 +33,7 @@ export interface Installed {
 }
 
 /** The `cause` of a failed installation, listing each wrapper's problem for callers that can display them all. */
-export class RefusedWrappers extends Error {
+export class InvalidWrappersError extends Error {
   constructor(readonly problems: readonly ToolProblem[]) {
     super(problems.map(({ message }) => message).join('\n'));
   }
@@ -53,13 +53,13 @@ export async function installTools(
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; log: Logger },
   source: string,
   tools: string,
-): Promise<Installed> {
+): Promise<ToolInstallResult> {
   const path = resolve(source);
   const stats = await stat(path).catch(() => undefined);
   if (stats === undefined) throw installError(source, 'there is no such file or folder');
   // Load the originals first, so that problems refer to the author's files rather than the copies.
   const { tools: before, problems } = await loadWrappers(deps, path, source);
-  const plan = stats.isDirectory() ? await planFolder(path) : await planFile(path);
+  const plan = stats.isDirectory() ? await planFolder(path) : await planWrapperInstall(path);
   const refusedFiles = new Set(problems.map(({ file, wrapper }) => wrapper ?? file));
   plan.files = plan.files.filter((file) => !refusedFiles.has(file));
   await mkdir(tools, { recursive: true, mode: 0o700 });
@@ -81,7 +81,7 @@ export async function installTools(
       throw error;
     }
     const sampleTables = plan.files
-      .filter((file) => basename(file) === SAMPLE_NAME)
+      .filter((file) => basename(file) === SAMPLE_TABLE_CONFIG_NAME)
       .map((file) => join(folder, relative(plan.base, file)));
     return { folder, tools: copied, replaced, refused: problems, sampleTables };
   } finally {
@@ -91,11 +91,15 @@ export async function installTools(
 }
 
 /** Moves tools to a panel section in `sections.yml`, appending the section if it does not exist. */
-export async function placeInSection(tools: string, ids: readonly string[], section: string): Promise<Section> {
+export async function moveToolsToSection(
+  tools: string,
+  ids: readonly string[],
+  section: string,
+): Promise<ToolboxSection> {
   const before = await readSections(tools);
   const id = section.toLowerCase().replace(/[^a-z0-9]+/g, '_');
   const known = before.find((one) => one.id === section || one.name.toLowerCase() === section.toLowerCase());
-  const chosen: Section = known ?? { id, name: section, tools: [] };
+  const chosen: ToolboxSection = known ?? { id, name: section, tools: [] };
   const others = before.map((one) => ({ ...one, tools: one.tools.filter((tool) => !ids.includes(tool)) }));
   const placed = { ...chosen, tools: [...chosen.tools.filter((tool) => !ids.includes(tool)), ...ids] };
   const after = known ? others.map((one) => (one.id === chosen.id ? placed : one)) : [...others, placed];
@@ -124,21 +128,22 @@ async function loadWrappers(
   if (first === undefined) throw installError(displayPath, 'it contains no tool wrapper');
   if (second === undefined) throw installError(displayPath, first.message.replace(/\.$/, ''));
   const reason = `none of its ${problems.length} wrappers can be used`;
-  throw toolErrors('install', { path: displayPath, reason }, { cause: new RefusedWrappers(problems) });
+  throw toolErrors('install', { path: displayPath, reason }, { cause: new InvalidWrappersError(problems) });
 }
 
 async function planFolder(path: string): Promise<Plan> {
-  return { name: safeName(basename(path)), base: path, files: await filesBelow(path) };
+  return { name: safeName(basename(path)), base: path, files: await listInstallableFiles(path) };
 }
 
 /**
  * Lists the files to install for a single wrapper: the wrapper, its imports, and adjacent files other than wrappers.
  */
-export async function planFile(path: string): Promise<Plan> {
-  const library = new SourceLibrary();
+export async function planWrapperInstall(path: string): Promise<Plan> {
+  const library = new SourceFileCache();
   const wrapper = await library.read(path);
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
-  if (!isYaml(path)) await gatherImports(parseXml(wrapper.bytes, path), sources, importBoundary(path, 'file'), library);
+  if (!isYaml(path))
+    await gatherImports(parseXml(wrapper.bytes, path), sources, getImportRootFolder(path, 'file'), library);
   const folder = dirname(path);
   const files = new Set([path, ...[...sources.imports.values()].map((one) => one.path)]);
   const above = dirname(folder);
@@ -147,30 +152,31 @@ export async function planFile(path: string): Promise<Plan> {
   for (const entry of beside) {
     const full = join(folder, entry.name);
     if (entry.name.startsWith('.') || EXCLUDED_NAMES.has(entry.name)) continue;
-    if (entry.isDirectory() && !(await hasWrapper(full))) for (const file of await filesBelow(full)) files.add(file);
+    if (entry.isDirectory() && !(await hasWrapper(full)))
+      for (const file of await listInstallableFiles(full)) files.add(file);
     else if (entry.isFile() && !entry.name.endsWith('.xml')) files.add(full);
   }
   if (!existsSync(join(folder, 'test-data')) && existsSync(join(above, 'test-data'))) {
-    for (const file of await filesBelow(join(above, 'test-data'))) files.add(file);
+    for (const file of await listInstallableFiles(join(above, 'test-data'))) files.add(file);
   }
-  return { name: safeName(basename(path, extname(path))), base: commonFolder([...files]), files: [...files] };
+  return { name: safeName(basename(path, extname(path))), base: findCommonParentFolder([...files]), files: [...files] };
 }
 
 async function hasWrapper(folder: string): Promise<boolean> {
-  for (const file of await filesBelow(folder)) {
+  for (const file of await listInstallableFiles(folder)) {
     if (file.endsWith('.xml') && /<tool[\s>]/.test((await readFile(file, 'utf8')).slice(0, 4096))) return true;
   }
   return false;
 }
 
-export async function filesBelow(folder: string, level = 0): Promise<string[]> {
+export async function listInstallableFiles(folder: string, level = 0): Promise<string[]> {
   if (level > LEVELS_MAX) throw installError(folder, `it is more than ${LEVELS_MAX} folders deep`);
   const files: string[] = [];
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     if (entry.name.startsWith('.') || EXCLUDED_NAMES.has(entry.name)) continue;
     const full = join(folder, entry.name);
     const stats = entry.isSymbolicLink() ? await stat(full).catch(() => undefined) : entry;
-    if (stats?.isDirectory()) files.push(...(await filesBelow(full, level + 1)));
+    if (stats?.isDirectory()) files.push(...(await listInstallableFiles(full, level + 1)));
     else if (stats?.isFile()) files.push(full);
     if (files.length > FILES_MAX) throw installError(folder, `it contains more than ${FILES_MAX} files`);
   }
@@ -178,7 +184,7 @@ export async function filesBelow(folder: string, level = 0): Promise<string[]> {
 }
 
 async function copyAll({ base, files }: Plan, target: string): Promise<void> {
-  const boundary = await realpath(importBoundary(base, 'folder'));
+  const boundary = await realpath(getImportRootFolder(base, 'folder'));
   let bytes = 0;
   for (const file of files) {
     const real = await realpath(file);
@@ -193,7 +199,7 @@ async function copyAll({ base, files }: Plan, target: string): Promise<void> {
   }
 }
 
-export function commonFolder(files: readonly string[]): string {
+export function findCommonParentFolder(files: readonly string[]): string {
   let common = dirname(files[0] as string);
   while (files.some((file) => !file.startsWith(`${common}${sep}`) && common !== dirname(common))) {
     common = dirname(common);

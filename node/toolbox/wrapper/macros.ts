@@ -9,10 +9,23 @@
  * Expansion builds new trees that retain source locations. It is a separate pass before parsing, because a yield can
  * appear anywhere, even in a token.
  */
-import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
-import { malformed, toolErrors } from '../errors.js';
-import { type Budget, nestedTokens, TOKEN_CHARS_MAX, type Token, TokenReplacer } from './tokens.js';
-import { elements, isElement, spotOfLine, textOf, type XmlElement, type XmlText } from './wrapper-xml.js';
+import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
+import { invalidWrapperError, toolErrors } from '../errors.js';
+import {
+  expandNestedTokens,
+  type MacroExpansionBudget,
+  type MacroToken,
+  TOKEN_EXPANSION_CHARS_MAX,
+  TokenReplacer,
+} from './tokens.js';
+import {
+  childElements,
+  elementText,
+  getTextLineLocation,
+  isElement,
+  type XmlElement,
+  type XmlText,
+} from './wrapper-xml.js';
 
 const ELEMENTS_MAX = 100_000;
 /** Maximum number of elements visited during token substitution. */
@@ -21,14 +34,14 @@ const DEPTH_MAX = 200;
 
 type Nodes = readonly (XmlElement | XmlText)[];
 
-export interface Definitions {
+export interface MacroDefinitions {
   macros: Map<string, XmlElement>;
-  tokens: Map<string, Token>;
+  tokens: Map<string, MacroToken>;
   /** `<template>`: text that a template includes by its name. */
   templates: Map<string, string>;
 }
 
-export interface Expanded {
+export interface ExpandedWrapper {
   root: XmlElement;
   templates: ReadonlyMap<string, string>;
   /** The text of the file that a `<code>` names; undefined if it cannot be read. */
@@ -36,17 +49,17 @@ export interface Expanded {
 }
 
 /** Resolves an `<import>` to the `<macros>` element of the imported file. Throws if the file is unavailable. */
-export type Imported = (importing: XmlElement) => XmlElement;
+export type MacroImportResolver = (importing: XmlElement) => XmlElement;
 
 /** Returns the wrapper's XML tree with all macros and tokens expanded. */
-export function expandMacros(root: XmlElement, imported: Imported): Expanded {
-  const definitions: Definitions = { macros: new Map(), tokens: new Map(), templates: new Map() };
-  const own = elements(root, 'macros');
-  for (const macros of own) define(macros, definitions, imported, [root.file]);
-  const budget: Budget = { elements: ELEMENTS_MAX, steps: STEPS_MAX, chars: TOKEN_CHARS_MAX };
+export function expandMacros(root: XmlElement, imported: MacroImportResolver): ExpandedWrapper {
+  const definitions: MacroDefinitions = { macros: new Map(), tokens: new Map(), templates: new Map() };
+  const own = childElements(root, 'macros');
+  for (const macros of own) collectMacroDefinitions(macros, definitions, imported, [root.file]);
+  const budget: MacroExpansionBudget = { elements: ELEMENTS_MAX, steps: STEPS_MAX, chars: TOKEN_EXPANSION_CHARS_MAX };
   const expander = new Expander(definitions.macros, budget);
   const rest = root.children.filter((child) => !isElement(child) || child.name !== 'macros');
-  const replacer = new TokenReplacer(nestedTokens([...definitions.tokens.values()], budget), budget);
+  const replacer = new TokenReplacer(expandNestedTokens([...definitions.tokens.values()], budget), budget);
   const expanded = replacer.element({ ...root, children: expander.children(rest, []) });
   const templates = new Map<string, string>();
   for (const [name, text] of definitions.templates) {
@@ -57,47 +70,52 @@ export function expandMacros(root: XmlElement, imported: Imported): Expanded {
 }
 
 /** Adds the definitions in `<macros>` to `definitions`, imports first. Other elements are ignored, as in Galaxy. */
-export function define(macros: XmlElement, definitions: Definitions, imported: Imported, stack: string[]): void {
-  for (const importing of elements(macros, 'import')) {
+export function collectMacroDefinitions(
+  macros: XmlElement,
+  definitions: MacroDefinitions,
+  imported: MacroImportResolver,
+  stack: string[],
+): void {
+  for (const importing of childElements(macros, 'import')) {
     const found = imported(importing);
     if (stack.includes(found.file)) {
       throw toolErrors('import', {
         file: importing.file,
         line: importing.line,
-        name: textOf(importing).trim(),
+        name: elementText(importing).trim(),
         reason: 'it imports itself',
       });
     }
-    define(found, definitions, imported, [...stack, found.file]);
+    collectMacroDefinitions(found, definitions, imported, [...stack, found.file]);
   }
   // Galaxy reads <macro> first, then the short forms.
-  const all = elements(macros);
+  const all = childElements(macros);
   for (const child of all) if (child.name === 'macro') defineOne(child, child.attributes.type ?? 'xml', definitions);
   for (const type of ['template', 'xml', 'token']) {
     for (const child of all) if (child.name === type) defineOne(child, type, definitions);
   }
 }
 
-function defineOne(child: XmlElement, type: string, definitions: Definitions): void {
+function defineOne(child: XmlElement, type: string, definitions: MacroDefinitions): void {
   const { name } = child.attributes;
   // An unnamed definition cannot be referenced, so skip it.
   if (name === undefined || name === '') return;
   if (type === 'xml') definitions.macros.set(name, child);
   else if (type === 'token') definitions.tokens.set(name, tokenOf(child, name));
-  else if (type === 'template') definitions.templates.set(name, textOf(child));
-  else throw malformed(`unknown macro type "${type}"; expected xml, token or template`, child);
+  else if (type === 'template') definitions.templates.set(name, elementText(child));
+  else throw invalidWrapperError(`unknown macro type "${type}"; expected xml, token or template`, child);
 }
 
-function tokenOf(child: XmlElement, name: string): Token {
-  const text = textOf(child);
-  const lines = text.split('\n').map((_, index) => spotOfLine(child, index));
+function tokenOf(child: XmlElement, name: string): MacroToken {
+  const text = elementText(child);
+  const lines = text.split('\n').map((_, index) => getTextLineLocation(child, index));
   return { name, text, file: child.file, line: lines[0]?.line ?? child.line, ...(lines.length > 1 ? { lines } : {}) };
 }
 
 class Expander {
   constructor(
     private readonly macros: ReadonlyMap<string, XmlElement>,
-    private readonly budget: Budget,
+    private readonly budget: MacroExpansionBudget,
   ) {}
 
   /** Expands the macros in a list of nodes. `active` is the stack of macros being expanded, outermost first. */
@@ -119,12 +137,12 @@ class Expander {
 
   private expand(node: XmlElement, active: readonly string[], depth: number): Nodes {
     const name = node.attributes.macro;
-    if (name === undefined) throw malformed('an <expand> has no macro attribute', node);
+    if (name === undefined) throw invalidWrapperError('an <expand> has no macro attribute', node);
     if (active.includes(name)) {
       throw toolErrors('recursion', { file: node.file, line: node.line, chain: [...active, name].join(' → ') });
     }
     const macro = this.macros.get(name);
-    if (!macro) throw malformed(`there is no macro "${name}"${suggestName(name, this.macros.keys())}`, node);
+    if (!macro) throw invalidWrapperError(`there is no macro "${name}"${suggestName(name, this.macros.keys())}`, node);
     const body = this.fillYields(macro.children, node);
     const parameters = parametersOf(macro, node);
     const replaced = parameters.length === 0 ? body : new TokenReplacer(parameters, this.budget).nodes(body);
@@ -138,7 +156,7 @@ class Expander {
     for (const token of expand.children) {
       if (!isElement(token) || token.name !== 'token') continue;
       const { name } = token.attributes;
-      if (name === undefined) throw malformed('a <token> in an <expand> has no name', token);
+      if (name === undefined) throw invalidWrapperError('a <token> in an <expand> has no name', token);
       body = this.replaceYields(body, token.children, (at) => at.attributes.name === name);
     }
     return this.replaceYields(
@@ -174,7 +192,7 @@ class Expander {
 }
 
 /** Returns a macro's parameters as tokens, with values from `<expand x="…">` or the macro's defaults. */
-function parametersOf(macro: XmlElement, expand: XmlElement): Token[] {
+function parametersOf(macro: XmlElement, expand: XmlElement): MacroToken[] {
   const defaults = new Map<string, string | undefined>();
   let quote = '@';
   for (const [key, value] of Object.entries(macro.attributes)) {
@@ -186,7 +204,7 @@ function parametersOf(macro: XmlElement, expand: XmlElement): Token[] {
   return [...defaults].map(([name, fallback]) => {
     const text = Object.hasOwn(expand.attributes, name) ? expand.attributes[name] : fallback;
     if (text === undefined) {
-      throw malformed(
+      throw invalidWrapperError(
         `<expand macro="${expand.attributes.macro ?? ''}"> needs ${name}="…", a parameter of that macro`,
         expand,
       );
@@ -197,6 +215,6 @@ function parametersOf(macro: XmlElement, expand: XmlElement): Token[] {
 
 /** Returns a "did you mean" suffix if there is a similar name, otherwise ''. */
 function suggestName(name: string, names: Iterable<string>): string {
-  const near = nearMiss(name, names);
+  const near = findClosestName(name, names);
   return near === undefined ? '' : ` (did you mean "${near}"?)`;
 }

@@ -5,7 +5,7 @@
  * both.
  * The default is the oldest profile. As in Galaxy, a profile newer than any known one is rejected.
  */
-import { malformed, type Spot, toolErrors } from '../errors.js';
+import { invalidWrapperError, toolErrors, type WrapperLocation } from '../errors.js';
 
 export interface ProfileChange {
   since: string;
@@ -82,10 +82,14 @@ export function compareProfiles(a: string, b: string): number {
  * Returns the behaviour switches for a wrapper's profile.
  * @throws `toolbox/profile` if the profile is too new, `toolbox/wrapper` if it is invalid
  */
-export function profileOf(written: string | undefined, pythonVersion: string | undefined, spot: Spot): ProfileRules {
+export function resolveProfileRules(
+  written: string | undefined,
+  pythonVersion: string | undefined,
+  spot: WrapperLocation,
+): ProfileRules {
   const profile = written?.trim() || OLDEST_PROFILE;
   if (!/^\d{1,2}(?:\.\d{1,2}){0,3}$/.test(profile))
-    throw malformed(`profile="${profile}" is not a valid Galaxy version`, spot);
+    throw invalidWrapperError(`profile="${profile}" is not a valid Galaxy version`, spot);
   if (compareProfiles(profile, NEWEST_PROFILE) > 0) {
     throw toolErrors('profile', { file: spot.file, line: spot.line, profile, newest: NEWEST_PROFILE });
   }
@@ -109,9 +113,10 @@ export function profileOf(written: string | undefined, pythonVersion: string | u
   };
 }
 
-function pythonOf(written: string | undefined, otherwise: 2 | 3, spot: Spot): 2 | 3 {
+function pythonOf(written: string | undefined, otherwise: 2 | 3, spot: WrapperLocation): 2 | 3 {
   if (written === undefined) return otherwise;
   const major = /^\s*([23])(?:\.\d+)*\s*$/.exec(written)?.[1];
-  if (major === undefined) throw malformed(`python_template_version="${written}" is not a valid Python version`, spot);
+  if (major === undefined)
+    throw invalidWrapperError(`python_template_version="${written}" is not a valid Python version`, spot);
   return major === '2' ? 2 : 3;
 }

@@ -9,24 +9,28 @@ import {
   type Template,
   TemplateError,
 } from '../cheetah/template.js';
-import { type Spot, translated } from '../errors.js';
-import { spotOfLine, templateOf, type XmlElement } from './wrapper-xml.js';
+import { translateTemplateErrors, type WrapperLocation } from '../errors.js';
+import { getTextLineLocation, getTextWithLocation, type XmlElement } from './wrapper-xml.js';
 
-export interface Rendering {
+export interface WrapperTemplateOptions {
   /** Whether to compile immediately, so that unsupported constructs are rejected at load time. */
   check: boolean;
   /** The Python major version that the wrapper was written for (profile.ts). */
   python: 2 | 3;
 }
 
-export function templateIn(given: XmlElement, { check, python }: Rendering): Template {
-  const { text, place } = templateOf(given);
-  const where = (line: number) => spotOfLine(given, line - place.line);
+export function compileElementTemplate(given: XmlElement, { check, python }: WrapperTemplateOptions): Template {
+  const { text, place } = getTextWithLocation(given);
+  const where = (line: number) => getTextLineLocation(given, line - place.line);
   return template(() => compileTemplate(text, place, { python }), where, check);
 }
 
 /** Creates a template from an attribute value. All its errors are reported at `spot`. */
-export function templateAt(text: string, spot: Spot, { check, python }: Rendering): Template {
+export function compileAttributeTemplate(
+  text: string,
+  spot: WrapperLocation,
+  { check, python }: WrapperTemplateOptions,
+): Template {
   return template(
     () => compileTemplate(text, spot, { python }),
     () => spot,
@@ -35,9 +39,9 @@ export function templateAt(text: string, spot: Spot, { check, python }: Renderin
 }
 
 /** Creates a filter or validator expression. It is Python 3 in every profile, because Galaxy evaluates it directly. */
-export function expressionIn(given: XmlElement, check: boolean): CompiledExpression {
-  const { text, place } = templateOf(given);
-  const where = (line: number) => spotOfLine(given, line - place.line);
+export function compileElementExpression(given: XmlElement, check: boolean): CompiledExpression {
+  const { text, place } = getTextWithLocation(given);
+  const where = (line: number) => getTextLineLocation(given, line - place.line);
   const use = lazily(() => compileExpression(text, place), where, check);
   return { evaluate: (names, limits) => use((compiled) => compiled.evaluate(names, limits)) };
 }
@@ -57,11 +61,11 @@ function lazily<T>(compile: () => T, where: LineMapper, check: boolean): <R>(use
     cached ??= { compiled: compile() };
     return cached.compiled;
   };
-  if (check) translated(true, () => mapErrorLocation(where, get));
+  if (check) translateTemplateErrors(true, () => mapErrorLocation(where, get));
   return (use) => mapErrorLocation(where, () => use(get()));
 }
 
-type LineMapper = (line: number) => Spot;
+type LineMapper = (line: number) => WrapperLocation;
 
 function mapErrorLocation<T>(where: LineMapper, work: () => T): T {
   try {

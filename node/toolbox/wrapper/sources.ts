@@ -8,10 +8,17 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { open, realpath } from 'node:fs/promises';
 import { dirname, isAbsolute, join, parse, relative, resolve } from 'node:path';
-import { isDomainError, printable } from '../../../protocol/runtime/errors.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
-import { malformed, toolErrors } from '../errors.js';
-import { element, elements, parseXml, textOf, WRAPPER_BYTES_MAX, type XmlElement } from './wrapper-xml.js';
+import { isDomainError, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { invalidWrapperError, toolErrors } from '../errors.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  parseXml,
+  WRAPPER_BYTES_MAX,
+  type XmlElement,
+} from './wrapper-xml.js';
 
 const IMPORTS_MAX = 50;
 const PARSED_MAX = 64;
@@ -35,7 +42,7 @@ export interface WrapperSources {
 }
 
 /** Returns the folder that a wrapper's imports must stay inside. */
-export function importBoundary(path: string, kind: 'file' | 'folder'): string {
+export function getImportRootFolder(path: string, kind: 'file' | 'folder'): string {
   const start = resolve(kind === 'file' ? dirname(path) : path);
   let folder = start;
   for (let level = 0; level < LEVELS_MAX; level++) {
@@ -59,7 +66,7 @@ export function importKey(file: string, name: string): string {
 }
 
 /** A cache that reads each source file once during its lifetime. */
-export class SourceLibrary {
+export class SourceFileCache {
   private readonly files = new Map<string, Promise<SourceFile>>();
   private readonly real = new Map<string, Promise<string>>();
 
@@ -92,7 +99,7 @@ async function readSource(path: string): Promise<SourceFile> {
   try {
     const { size } = await file.stat();
     if (size > WRAPPER_BYTES_MAX) {
-      throw malformed(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file: path, line: 1 });
+      throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file: path, line: 1 });
     }
     const bytes = Buffer.alloc(size);
     let length = 0;
@@ -101,23 +108,23 @@ async function readSource(path: string): Promise<SourceFile> {
       if (bytesRead === 0) break;
       length += bytesRead;
     }
-    return sourceOf(path, bytes.subarray(0, length));
+    return createHashedSourceFile(path, bytes.subarray(0, length));
   } finally {
     await file.close();
   }
 }
 
-export function sourceOf(path: string, bytes: Buffer): SourceFile {
+export function createHashedSourceFile(path: string, bytes: Buffer): SourceFile {
   return { path, bytes, hash: createHash('sha256').update(bytes).digest('base64url') };
 }
 
 /** LRU cache of parsed macro files. Tools in one folder share macro files and are loaded consecutively. */
-const parsed = new Recent<string, XmlElement>(PARSED_MAX);
+const parsed = new LruCache<string, XmlElement>(PARSED_MAX);
 
 /** Returns the element that holds a file's macro definitions: the root, or `<macros>` if the file is another tool. */
 export function parsedMacros(source: SourceFile): XmlElement {
   const root = parsed.getOrMake(importKey(source.path, source.hash), () => parseXml(source.bytes, source.path));
-  return root.name === 'tool' ? (element(root, 'macros') ?? root) : root;
+  return root.name === 'tool' ? (childElement(root, 'macros') ?? root) : root;
 }
 
 /**
@@ -128,11 +135,11 @@ export async function gatherImports(
   root: XmlElement,
   { wrapper, imports, absent }: WrapperSources,
   boundary: string,
-  library: SourceLibrary,
+  library: SourceFileCache,
 ): Promise<void> {
   const walk = async (macros: XmlElement): Promise<void> => {
-    for (const importing of elements(macros, 'import')) {
-      const name = textOf(importing).trim();
+    for (const importing of childElements(macros, 'import')) {
+      const name = elementText(importing).trim();
       const key = importKey(importing.file, name);
       if (imports.has(key)) continue;
       if (imports.size >= IMPORTS_MAX) throw importError(importing, name, `there are more than ${IMPORTS_MAX} imports`);
@@ -146,9 +153,9 @@ export async function gatherImports(
     if (isAbsolute(name)) throw importError(importing, name, 'the path must be relative to the wrapper');
     const places = new Set([dirname(wrapper.path), dirname(importing.file)].map((folder) => join(folder, name)));
     for (const path of places) {
-      if (outside(boundary, path)) throw importError(importing, name, 'the path is outside the tool folder');
+      if (isOutsideFolder(boundary, path)) throw importError(importing, name, 'the path is outside the tool folder');
       try {
-        if (outside(await library.realPath(boundary), await library.realPath(path))) {
+        if (isOutsideFolder(await library.realPath(boundary), await library.realPath(path))) {
           throw importError(importing, name, 'the path follows a link outside the tool folder');
         }
         return await library.read(path);
@@ -156,14 +163,14 @@ export async function gatherImports(
         const { code } = error as NodeJS.ErrnoException;
         if (code === 'ENOENT' || code === 'ENOTDIR') absent.push(path);
         else if (typeof code === 'string' && /^E[A-Z]+$/.test(code))
-          throw importError(importing, name, printable(code));
+          throw importError(importing, name, sanitiseForDisplay(code));
         else throw error;
       }
     }
     throw importError(importing, name, 'there is no such file');
   };
-  for (const macros of elements(root, 'macros')) await walk(macros);
-  for (const code of elements(root, 'code')) {
+  for (const macros of childElements(root, 'macros')) await walk(macros);
+  for (const code of childElements(root, 'code')) {
     const name = code.attributes.file?.trim();
     // An unreadable <code> file is rejected later, by `parseHooks`.
     const source = name ? await find(code, name).catch(ignoreImportError) : undefined;
@@ -176,19 +183,19 @@ function ignoreImportError(error: unknown): undefined {
 }
 
 /** Whether `path` is outside `folder`. Both must be absolute, or relative to the same base. */
-export function outside(folder: string, path: string): boolean {
+export function isOutsideFolder(folder: string, path: string): boolean {
   const relativePath = relative(folder, path);
   return relativePath === '..' || relativePath.startsWith('../') || isAbsolute(relativePath);
 }
 
 function importError({ file, line }: XmlElement, name: string, reason: string) {
-  return toolErrors('import', { file, line, name: printable(name), reason });
+  return toolErrors('import', { file, line, name: sanitiseForDisplay(name), reason });
 }
 
 /** Creates an import resolver for `expandMacros` from sources that are already read. */
-export function importedFrom(sources: WrapperSources): (importing: XmlElement) => XmlElement {
+export function createImportResolver(sources: WrapperSources): (importing: XmlElement) => XmlElement {
   return (importing) => {
-    const name = textOf(importing).trim();
+    const name = elementText(importing).trim();
     const source = sources.imports.get(importKey(importing.file, name));
     if (!source) throw importError(importing, name, 'the imported file was not loaded');
     return parsedMacros(source);

@@ -1,11 +1,11 @@
 /** Types for a wrapper's `<test>` cases: inputs and expected outputs. Parsed by test-xml.ts. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import type { Spot } from '../errors.js';
+import type { WrapperLocation } from '../errors.js';
 
 export interface ToolTest {
   /** The test's position in the wrapper, starting at 1. */
   number: number;
-  spot: Spot;
+  spot: WrapperLocation;
   /** Parse errors that prevent the test from running. The other fields hold whatever could be parsed. */
   problems: TestProblem[];
   inputs: TestInput[];
@@ -23,13 +23,13 @@ export interface ToolTest {
   stderr: Assertion[] | undefined;
 }
 
-export interface TestProblem extends Spot {
+export interface TestProblem extends WrapperLocation {
   message: string;
 }
 
 /** The value that a test gives a parameter. For data parameters, `value` names files. */
 export interface TestInput {
-  spot: Spot;
+  spot: WrapperLocation;
   /** The parameter path, such as `a|b_0|c`. A bare name may also refer to a nested parameter. */
   path: string;
   /** The raw `value` attribute. Undefined if the value is given in another form. */
@@ -59,12 +59,12 @@ export interface TestCollection {
 
 /** The checks that a test applies to an output dataset. */
 export interface TestExpectation {
-  spot: Spot;
+  spot: WrapperLocation;
   file: string | undefined;
   location: string | undefined;
   json: JsonValue | undefined;
   ftype: string | undefined;
-  compare: Compare;
+  compare: TestComparisonMode;
   linesDiff: number;
   delta: number;
   deltaFrac: number | undefined;
@@ -84,8 +84,15 @@ export interface TestExpectation {
   extraFiles: TestExtraFile[];
 }
 
-export const COMPARES = ['diff', 're_match', 're_match_multiline', 'contains', 'sim_size', 'image_diff'] as const;
-export type Compare = (typeof COMPARES)[number];
+export const TEST_COMPARISON_MODES = [
+  'diff',
+  're_match',
+  're_match_multiline',
+  'contains',
+  'sim_size',
+  'image_diff',
+] as const;
+export type TestComparisonMode = (typeof TEST_COMPARISON_MODES)[number];
 
 export interface TestOutput extends TestExpectation {
   name: string;
@@ -103,7 +110,7 @@ export interface TestElement extends TestExpectation {
 }
 
 export interface TestOutputCollection {
-  spot: Spot;
+  spot: WrapperLocation;
   name: string;
   type: string | undefined;
   count: number | undefined;
@@ -113,7 +120,7 @@ export interface TestOutputCollection {
 
 /** A test assertion such as `<has_text text="x"/>`. Some, like `<has_archive_member>`, contain nested assertions. */
 export interface Assertion {
-  spot: Spot;
+  spot: WrapperLocation;
   name: string;
   attributes: Record<string, string>;
   children: Assertion[];

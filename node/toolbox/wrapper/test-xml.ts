@@ -3,10 +3,10 @@
  * nested in `<conditional>`, `<repeat>` or `<section>` are flattened to parameter paths.
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import type { Spot } from '../errors.js';
+import type { WrapperLocation } from '../errors.js';
 import {
   type Assertion,
-  COMPARES,
+  TEST_COMPARISON_MODES,
   type TestCollection,
   type TestElement,
   type TestExpectation,
@@ -17,7 +17,7 @@ import {
   type TestProblem,
   type ToolTest,
 } from './test-case.js';
-import { element, elements, flag, type XmlElement } from './wrapper-xml.js';
+import { childElement, childElements, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
 const DEPTH_MAX = 20;
 /** Galaxy's defaults for the `delta`, `eps` and `metric` attributes. */
@@ -27,7 +27,7 @@ const METRIC = 'mae';
 
 export function parseTests(parents: readonly XmlElement[]): ToolTest[] {
   return parents
-    .flatMap((parent) => elements(parent, 'test'))
+    .flatMap((parent) => childElements(parent, 'test'))
     .map((given, index) => new TestReader(given, index + 1).read());
 }
 
@@ -46,17 +46,17 @@ class TestReader {
       spot: getLocation(given),
       problems: this.problems,
       inputs: this.inputs(given, '', 0),
-      outputs: elements(given, 'output').flatMap((one) => this.output(one)),
-      collections: elements(given, 'output_collection').flatMap((one) => this.outputCollection(one)),
-      expectFailure: flag(given.attributes.expect_failure, false),
-      expectTestFailure: flag(given.attributes.expect_test_failure, false),
+      outputs: childElements(given, 'output').flatMap((one) => this.output(one)),
+      collections: childElements(given, 'output_collection').flatMap((one) => this.outputCollection(one)),
+      expectFailure: parseXmlBoolean(given.attributes.expect_failure, false),
+      expectTestFailure: parseXmlBoolean(given.attributes.expect_test_failure, false),
       expectExitCode: this.numeric(given, 'expect_exit_code', true),
       expectNumOutputs: this.numeric(given, 'expect_num_outputs', true),
       maxSeconds: this.numeric(given, 'maxseconds', true),
-      command: assertions(element(given, 'assert_command')),
-      commandVersion: assertions(element(given, 'assert_command_version')),
-      stdout: assertions(element(given, 'assert_stdout')),
-      stderr: assertions(element(given, 'assert_stderr')),
+      command: assertions(childElement(given, 'assert_command')),
+      commandVersion: assertions(childElement(given, 'assert_command_version')),
+      stdout: assertions(childElement(given, 'assert_stdout')),
+      stderr: assertions(childElement(given, 'assert_stderr')),
     };
   }
 
@@ -66,7 +66,7 @@ class TestReader {
       return [];
     }
     const repeats = new Map<string, number>();
-    return elements(parent).flatMap((child): TestInput[] => {
+    return childElements(parent).flatMap((child): TestInput[] => {
       const { name } = child.attributes;
       switch (child.name) {
         case 'param':
@@ -97,7 +97,7 @@ class TestReader {
 
   private input(given: XmlElement, path: string): TestInput {
     const { name: _, value, values, value_json: json, ftype, dbkey, location, ...attributes } = given.attributes;
-    const collection = element(given, 'collection');
+    const collection = childElement(given, 'collection');
     return {
       spot: getLocation(given),
       path,
@@ -109,8 +109,8 @@ class TestReader {
       location,
       attributes: { ...attributes },
       metadata: pairs(given, 'metadata', 'name'),
-      compositeData: elements(given, 'composite_data').flatMap((one) => one.attributes.value ?? []),
-      edits: elements(given, 'edit_attributes').map((one) => ({
+      compositeData: childElements(given, 'composite_data').flatMap((one) => one.attributes.value ?? []),
+      edits: childElements(given, 'edit_attributes').map((one) => ({
         type: one.attributes.type ?? '',
         value: one.attributes.value ?? '',
       })),
@@ -128,10 +128,10 @@ class TestReader {
     return {
       type,
       name,
-      elements: elements(given, 'element').map((one) => {
+      elements: childElements(given, 'element').map((one) => {
         const identifier = one.attributes.name ?? '';
         if (identifier === '') this.addProblem(one, 'an <element> has no name');
-        const inner = element(one, 'collection');
+        const inner = childElement(one, 'collection');
         if (inner) return { identifier, collection: this.collection(inner, depth + 1) };
         return { identifier, input: this.input(one, identifier) };
       }),
@@ -141,7 +141,7 @@ class TestReader {
   private output(given: XmlElement): TestOutput[] {
     const { name } = given.attributes;
     return this.named(given, name, (known) => {
-      const discovered = elements(given, 'discovered_dataset').map((one) => {
+      const discovered = childElements(given, 'discovered_dataset').map((one) => {
         const { designation = '' } = one.attributes;
         if (designation === '') this.addProblem(one, 'a <discovered_dataset> has no designation');
         return { ...this.expectation(one), designation };
@@ -171,7 +171,7 @@ class TestReader {
       this.addProblem(given, `elements are nested more than ${DEPTH_MAX} deep`);
       return [];
     }
-    return elements(given, 'element').map((one) => {
+    return childElements(given, 'element').map((one) => {
       const identifier = one.attributes.name ?? '';
       if (identifier === '') this.addProblem(one, 'an <element> has no name');
       const expected = { ...this.expectation(one), identifier, elements: this.elements(one, depth + 1) };
@@ -183,7 +183,7 @@ class TestReader {
   private expectation(given: XmlElement): TestExpectation {
     const { attributes } = given;
     const compare = (attributes.compare ?? 'diff').toLowerCase();
-    const known = COMPARES.find((one) => one === compare);
+    const known = TEST_COMPARISON_MODES.find((one) => one === compare);
     if (!known) this.addProblem(given, `compare="${compare}" is not known`);
     const location = attributes.location;
     const file = attributes.file ?? attributes.value ?? location?.split('/').at(-1);
@@ -197,8 +197,8 @@ class TestReader {
       linesDiff: this.numeric(given, 'lines_diff', true) ?? 0,
       delta: this.numeric(given, 'delta', true) ?? DELTA,
       deltaFrac: this.numeric(given, 'delta_frac', false),
-      sort: flag(attributes.sort, false),
-      decompress: flag(attributes.decompress, false),
+      sort: parseXmlBoolean(attributes.sort, false),
+      decompress: parseXmlBoolean(attributes.decompress, false),
       md5: attributes.md5,
       checksum: attributes.checksum,
       metric: attributes.metric ?? METRIC,
@@ -206,8 +206,8 @@ class TestReader {
       pinLabels: attributes.pin_labels,
       count: this.numeric(given, 'count', true),
       metadata: pairs(given, 'metadata', 'name'),
-      assertions: assertions(element(given, 'assert_contents')),
-      extraFiles: elements(given, 'extra_files').map((one) => this.extraFile(one)),
+      assertions: assertions(childElement(given, 'assert_contents')),
+      extraFiles: childElements(given, 'extra_files').map((one) => this.extraFile(one)),
     };
   }
 
@@ -223,7 +223,7 @@ class TestReader {
     const { file, md5, checksum, json, assertions: asserted, extraFiles, metadata, ftype, count } = expected;
     const firstCheck = file ?? md5 ?? checksum ?? json ?? asserted ?? ftype ?? count;
     // The outputs of a job that is expected to fail are not checked.
-    if (flag(this.given.attributes.expect_failure, false)) return;
+    if (parseXmlBoolean(this.given.attributes.expect_failure, false)) return;
     if (firstCheck !== undefined || extraFiles.length > 0 || Object.keys(metadata).length > 0) return;
     this.addProblem(given, `<${given.name} name="${given.attributes.name ?? ''}"> defines nothing to check`);
   }
@@ -253,7 +253,7 @@ class TestReader {
 }
 
 function assertions(parent: XmlElement | undefined): Assertion[] | undefined {
-  return parent && elements(parent).map(assertion);
+  return parent && childElements(parent).map(assertion);
 }
 
 function assertion(given: XmlElement): Assertion {
@@ -261,16 +261,16 @@ function assertion(given: XmlElement): Assertion {
     spot: getLocation(given),
     name: given.name,
     attributes: { ...given.attributes },
-    children: elements(given).map(assertion),
+    children: childElements(given).map(assertion),
   };
 }
 
 function pairs(parent: XmlElement, child: string, key: string): Record<string, string> {
   return Object.fromEntries(
-    elements(parent, child).map((one) => [one.attributes[key] ?? '', one.attributes.value ?? '']),
+    childElements(parent, child).map((one) => [one.attributes[key] ?? '', one.attributes.value ?? '']),
   );
 }
 
-function getLocation({ file, line }: Spot): Spot {
+function getLocation({ file, line }: WrapperLocation): WrapperLocation {
   return { file, line };
 }

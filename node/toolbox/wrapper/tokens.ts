@@ -3,19 +3,19 @@
  * applied in definition order and may contain other tokens, but not themselves. Each line retains its source location,
  * so errors inside a token point to the macro file.
  */
-import { malformed, type Spot, toolErrors } from '../errors.js';
+import { invalidWrapperError, toolErrors, type WrapperLocation } from '../errors.js';
 import { isElement, type XmlElement, type XmlText } from './wrapper-xml.js';
 
 /** Maximum total number of characters that token substitution may produce for one wrapper. */
-export const TOKEN_CHARS_MAX = 16 * 1024 * 1024;
+export const TOKEN_EXPANSION_CHARS_MAX = 16 * 1024 * 1024;
 const TOKEN_CHARS_EACH_MAX = 1024 * 1024;
 
-export interface Token extends XmlText {
+export interface MacroToken extends XmlText {
   name: string;
 }
 
 /** The remaining limits for expanding one wrapper's macros. */
-export interface Budget {
+export interface MacroExpansionBudget {
   elements: number;
   /** Number of elements that token substitution may still visit. */
   steps: number;
@@ -23,15 +23,15 @@ export interface Budget {
 }
 
 /** Expands the tokens inside other tokens' values. Throws if a token contains itself. */
-export function nestedTokens(given: readonly Token[], budget: Budget): Token[] {
+export function expandNestedTokens(given: readonly MacroToken[], budget: MacroExpansionBudget): MacroToken[] {
   const tokens = [...given];
   // Like Galaxy, substitute each token into all others once. That resolves all nesting unless there is a cycle.
   for (const inner of tokens.keys()) {
-    const { name } = tokens[inner] as Token;
+    const { name } = tokens[inner] as MacroToken;
     for (const [index, outer] of tokens.entries()) {
       if (!outer.text.includes(name)) continue;
-      if (index === inner) throw malformed(`the token "${name}" contains itself`, outer);
-      const text = replaceIn(outer, [tokens[inner] as Token], budget);
+      if (index === inner) throw invalidWrapperError(`the token "${name}" contains itself`, outer);
+      const text = replaceIn(outer, [tokens[inner] as MacroToken], budget);
       if (text.text.length > TOKEN_CHARS_EACH_MAX) throw limitError(outer, budget);
       tokens[index] = { ...text, name: outer.name };
     }
@@ -44,8 +44,8 @@ export class TokenReplacer {
   private readonly firstChars: string[];
 
   constructor(
-    private readonly tokens: readonly Token[],
-    private readonly budget: Budget,
+    private readonly tokens: readonly MacroToken[],
+    private readonly budget: MacroExpansionBudget,
   ) {
     this.firstChars = [...new Set(tokens.map(({ name }) => name[0] ?? ''))];
   }
@@ -85,13 +85,13 @@ export class TokenReplacer {
       changed ??= { ...given.attributes };
       const newKey = this.plain(key, given);
       if (newKey !== key) delete changed[key];
-      if (newKey === '__proto__') throw malformed('an attribute may not be called __proto__', given);
+      if (newKey === '__proto__') throw invalidWrapperError('an attribute may not be called __proto__', given);
       changed[newKey] = this.plain(value, given);
     }
     return changed ?? given.attributes;
   }
 
-  private plain(text: string, { file, line }: Spot): string {
+  private plain(text: string, { file, line }: WrapperLocation): string {
     return replaceIn({ text, file, line }, this.tokens, this.budget).text;
   }
 
@@ -101,7 +101,7 @@ export class TokenReplacer {
   }
 }
 
-function replaceIn(given: XmlText, tokens: readonly Token[], budget: Budget): XmlText {
+function replaceIn(given: XmlText, tokens: readonly MacroToken[], budget: MacroExpansionBudget): XmlText {
   let current = given;
   for (const token of tokens) {
     if (token.name === '' || !current.text.includes(token.name)) continue;
@@ -110,7 +110,7 @@ function replaceIn(given: XmlText, tokens: readonly Token[], budget: Budget): Xm
   return current;
 }
 
-function replaceOne(given: XmlText, token: Token, budget: Budget): XmlText {
+function replaceOne(given: XmlText, token: MacroToken, budget: MacroExpansionBudget): XmlText {
   const parts = given.text.split(token.name);
   const length = given.text.length + (parts.length - 1) * (token.text.length - token.name.length);
   budget.chars -= length;
@@ -122,10 +122,10 @@ function replaceOne(given: XmlText, token: Token, budget: Budget): XmlText {
 }
 
 /** Returns the source location of each line of the text after a token is substituted. */
-function mappedLines(given: XmlText, token: Token, parts: readonly string[]): Spot[] {
-  const inside = (text: XmlText, count: number): Spot =>
+function mappedLines(given: XmlText, token: MacroToken, parts: readonly string[]): WrapperLocation[] {
+  const inside = (text: XmlText, count: number): WrapperLocation =>
     text.lines?.[count] ?? { file: text.file, line: text.line + count };
-  const lines: Spot[] = [inside(given, 0)];
+  const lines: WrapperLocation[] = [inside(given, 0)];
   const tokenLines = token.text.split('\n').length - 1;
   let at = 0;
   for (const [index, part] of parts.entries()) {
@@ -138,8 +138,8 @@ function mappedLines(given: XmlText, token: Token, parts: readonly string[]): Sp
   return lines;
 }
 
-function limitError({ file, line }: Spot, { chars, steps }: Budget) {
-  const excess = chars < 0 ? `more than ${TOKEN_CHARS_MAX} characters` : 'a token that is too long';
+function limitError({ file, line }: WrapperLocation, { chars, steps }: MacroExpansionBudget) {
+  const excess = chars < 0 ? `more than ${TOKEN_EXPANSION_CHARS_MAX} characters` : 'a token that is too long';
   const what = steps < 0 ? 'too many elements with tokens in them' : excess;
   return toolErrors('growth', { file, line, what });
 }

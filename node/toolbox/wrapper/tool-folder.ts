@@ -6,8 +6,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { printable, reasonText } from '../../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { getErrorMessage, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { toolErrors } from '../errors.js';
 
 const LEVELS_MAX = 5;
@@ -15,7 +15,7 @@ const FILES_MAX = 10_000;
 /** Subfolders that never contain wrappers and are not scanned. */
 const SKIPPED_FOLDERS = new Set(['test-data', 'test_data', 'tool-data', 'static', 'node_modules', '__pycache__']);
 
-export interface Section {
+export interface ToolboxSection {
   id: string;
   name: string;
   tools: string[];
@@ -23,7 +23,7 @@ export interface Section {
   hidden?: boolean | undefined;
 }
 
-export const OTHER_SECTION = { id: 'tools', name: 'Tools' };
+export const DEFAULT_PANEL_SECTION = { id: 'tools', name: 'Tools' };
 
 const sectionsFile = z.array(
   z.strictObject({
@@ -38,7 +38,7 @@ const sectionsFile = z.array(
  * Lists the candidate wrapper files below a folder, in a stable order.
  * @throws `toolbox/folder`
  */
-export async function wrapperFiles(folder: string): Promise<string[]> {
+export async function listWrapperFiles(folder: string): Promise<string[]> {
   const files: string[] = [];
   const walk = async (path: string, level: number): Promise<void> => {
     const entries = await readdir(path, { withFileTypes: true });
@@ -53,7 +53,7 @@ export async function wrapperFiles(folder: string): Promise<string[]> {
   try {
     await walk(folder, 0);
   } catch (error) {
-    throw toolErrors('folder', { folder, reason: printable(reasonText(error)) });
+    throw toolErrors('folder', { folder, reason: sanitiseForDisplay(getErrorMessage(error)) });
   }
   return files;
 }
@@ -66,29 +66,29 @@ export function isWrapperName(name: string): boolean {
  * Reads a folder's `sections.yml`. Returns an empty list if the file does not exist.
  * @throws `toolbox/sections`
  */
-export async function readSections(folder: string): Promise<Section[]> {
+export async function readSections(folder: string): Promise<ToolboxSection[]> {
   const file = join(folder, 'sections.yml');
   let text: string;
   try {
     text = await readFile(file, 'utf8');
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw toolErrors('sections', { file, reason: printable(reasonText(error)) });
+    throw toolErrors('sections', { file, reason: sanitiseForDisplay(getErrorMessage(error)) });
   }
   let document: unknown;
   try {
     document = parse(text, { maxAliasCount: 0 });
   } catch (error) {
-    throw toolErrors('sections', { file, reason: printable(reasonText(error)) });
+    throw toolErrors('sections', { file, reason: sanitiseForDisplay(getErrorMessage(error)) });
   }
-  const { data, problem } = check(sectionsFile, document ?? []);
+  const { data, problem } = validateWithSchema(sectionsFile, document ?? []);
   if (problem === undefined) return data;
-  throw toolErrors('sections', { file, reason: sentenceOf(problem) });
+  throw toolErrors('sections', { file, reason: formatSchemaProblem(problem) });
 }
 
 /** Merges sections with the same id. The last explicit `hidden` value wins. */
-export function mergedSections(given: readonly Section[]): Section[] {
-  const merged = new Map<string, Section>();
+export function mergePanelSections(given: readonly ToolboxSection[]): ToolboxSection[] {
+  const merged = new Map<string, ToolboxSection>();
   for (const { id, name, tools, hidden } of given) {
     const existing = merged.get(id);
     merged.set(id, { id, name, tools: [...(existing?.tools ?? []), ...tools], hidden: hidden ?? existing?.hidden });

@@ -3,32 +3,32 @@
  * body is parsed on demand into an LRU cache. Retaining the bodies of thousands of tools would take most of a gigabyte.
  */
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { Recent } from '../../../protocol/runtime/recent.js';
-import type { LoadedTool, ToolBody, ToolHead } from '../loaded.js';
-import { problemOf, type ToolProblem } from '../problem.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import type { LoadedTool, ToolBody, ToolMetadata } from '../loaded.js';
+import { type ToolProblem, toToolProblem } from '../problem.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
-import { type Expanded, expandMacros } from './macros.js';
+import { type ExpandedWrapper, expandMacros } from './macros.js';
 import {
+  createImportResolver,
   gatherImports,
-  importedFrom,
   importKey,
   type SourceFile,
-  type SourceLibrary,
+  type SourceFileCache,
   type WrapperSources,
 } from './sources.js';
 import { readTool } from './wrapper.js';
 import { parseXml, type XmlElement } from './wrapper-xml.js';
 import { decodeSource } from './xml-bytes.js';
 
-export type Verdict =
-  | { kind: 'tool'; head: ToolHead }
+export type WrapperLoadResult =
+  | { kind: 'tool'; head: ToolMetadata }
   | { kind: 'problem'; problem: ToolProblem; code: string }
   /** A file that is not a wrapper, such as macros, data tables or test data. */
   | { kind: 'other' };
 
-export interface ReadWrapper {
+export interface LoadedWrapperFile {
   sources: WrapperSources;
-  verdict: Verdict;
+  verdict: WrapperLoadResult;
 }
 
 /** Maximum number of parsed tool bodies in memory. */
@@ -36,7 +36,11 @@ const BODIES_MAX = 256;
 const HEAD_BYTES = 64 * 1024;
 
 /** Loads an uncached wrapper and compiles all its templates. Invalid content is returned as a problem, not thrown. */
-export async function readWrapper(wrapper: SourceFile, boundary: string, library: SourceLibrary): Promise<ReadWrapper> {
+export async function readWrapper(
+  wrapper: SourceFile,
+  boundary: string,
+  library: SourceFileCache,
+): Promise<LoadedWrapperFile> {
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
   try {
     if (isYaml(wrapper.path)) return { sources, verdict: loadYamlTool(wrapper) };
@@ -48,19 +52,19 @@ export async function readWrapper(wrapper: SourceFile, boundary: string, library
     const expanded = expandedFrom(root, sources);
     const { head } = readTool(expanded, { file: wrapper.path, check: true });
     // Deep-copy the metadata: string slices would retain the wrapper's entire decoded text in memory.
-    return { sources, verdict: { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolHead } };
+    return { sources, verdict: { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolMetadata } };
   } catch (error) {
     const code = isDomainError(error) ? error.code : 'internal';
-    return { sources, verdict: { kind: 'problem', problem: problemOf(wrapper.path, error), code } };
+    return { sources, verdict: { kind: 'problem', problem: toToolProblem(wrapper.path, error), code } };
   }
 }
 
 /** Loads a YAML file as a GalaxyUserTool. Any other YAML is not a wrapper. */
-function loadYamlTool({ path, bytes }: SourceFile): Verdict {
+function loadYamlTool({ path, bytes }: SourceFile): WrapperLoadResult {
   const text = decodeSource(bytes, path);
   if (!looksLikeUserTool(text)) return { kind: 'other' };
   const { head } = readUserTool(text, { file: path, check: true });
-  return { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolHead };
+  return { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolMetadata };
 }
 
 export function isYaml(path: string): boolean {
@@ -71,8 +75,8 @@ export function isYaml(path: string): boolean {
 export async function expandWrapper(
   wrapper: SourceFile,
   boundary: string,
-  library: SourceLibrary,
-): Promise<Expanded & { sources: WrapperSources }> {
+  library: SourceFileCache,
+): Promise<ExpandedWrapper & { sources: WrapperSources }> {
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
   const root = parseXml(wrapper.bytes, wrapper.path);
   // Do not expand a macro file on its own: it depends on definitions from the wrapper that imports it.
@@ -81,9 +85,9 @@ export async function expandWrapper(
   return { ...expandedFrom(root, sources), sources };
 }
 
-function expandedFrom(root: XmlElement, sources: WrapperSources): Expanded {
+function expandedFrom(root: XmlElement, sources: WrapperSources): ExpandedWrapper {
   return {
-    ...expandMacros(root, importedFrom(sources)),
+    ...expandMacros(root, createImportResolver(sources)),
     codeText: (code) =>
       sources.imports.get(importKey(code.file, code.attributes.file?.trim() ?? ''))?.bytes.toString('utf8'),
   };
@@ -101,22 +105,22 @@ function rootName({ bytes }: SourceFile): string | undefined {
 }
 
 /** LRU cache of parsed tool bodies. */
-export class Bodies extends Recent<object, ToolBody> {
+export class ToolBodyCache extends LruCache<object, ToolBody> {
   constructor() {
     super(BODIES_MAX);
   }
 }
 
 /** Creates a tool whose body is parsed on first access. */
-export function toolFrom(head: ToolHead, sources: WrapperSources, bodies: Bodies): LoadedTool {
+export function createLazyTool(head: ToolMetadata, sources: WrapperSources, bodies: ToolBodyCache): LoadedTool {
   return Object.assign(new LazyBody(sources, bodies), head, { section: { id: '', name: '' } });
 }
 
 class LazyBody implements ToolBody {
   readonly #sources: WrapperSources;
-  readonly #bodies: Bodies;
+  readonly #bodies: ToolBodyCache;
 
-  constructor(sources: WrapperSources, bodies: Bodies) {
+  constructor(sources: WrapperSources, bodies: ToolBodyCache) {
     this.#sources = sources;
     this.#bodies = bodies;
   }

@@ -2,19 +2,19 @@
  * A lightweight XML tree in which every node has its file and line, so that errors can be located after macro
  * expansion.
  */
-import { malformed, type Spot } from '../errors.js';
+import { invalidWrapperError, type WrapperLocation } from '../errors.js';
 import { decodeSource, WRAPPER_BYTES_MAX } from './xml-bytes.js';
-import { readXml, XmlFault } from './xml-reader.js';
+import { readXml, XmlParseError } from './xml-reader.js';
 
 export { WRAPPER_BYTES_MAX } from './xml-bytes.js';
 
-export interface XmlText extends Spot {
+export interface XmlText extends WrapperLocation {
   text: string;
   /** The source location of each line. Set after multi-line tokens have been substituted. */
-  lines?: readonly Spot[];
+  lines?: readonly WrapperLocation[];
 }
 
-export interface XmlElement extends Spot {
+export interface XmlElement extends WrapperLocation {
   name: string;
   column?: number;
   attributes: Readonly<Record<string, string>>;
@@ -32,18 +32,18 @@ export function isElement(node: XmlElement | XmlText): node is XmlElement {
 export function parseXml(source: string | Uint8Array, file: string): XmlElement {
   const text = typeof source === 'string' ? source : decodeSource(source, file);
   if (text.length > WRAPPER_BYTES_MAX) {
-    throw malformed(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
+    throw invalidWrapperError(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
   }
   try {
     return readXml(text, file);
   } catch (error) {
-    if (!(error instanceof XmlFault)) throw error;
+    if (!(error instanceof XmlParseError)) throw error;
     const { line, column, reason } = error;
-    throw malformed(`it is not well-formed XML: ${reason}`, { file, line, column });
+    throw invalidWrapperError(`it is not well-formed XML: ${reason}`, { file, line, column });
   }
 }
 
-export function elements(parent: XmlElement | undefined, name?: string): XmlElement[] {
+export function childElements(parent: XmlElement | undefined, name?: string): XmlElement[] {
   const found: XmlElement[] = [];
   for (const child of parent?.children ?? []) {
     if (isElement(child) && (name === undefined || child.name === name)) found.push(child);
@@ -51,28 +51,28 @@ export function elements(parent: XmlElement | undefined, name?: string): XmlElem
   return found;
 }
 
-export function element(parent: XmlElement | undefined, name: string): XmlElement | undefined {
+export function childElement(parent: XmlElement | undefined, name: string): XmlElement | undefined {
   for (const child of parent?.children ?? []) if (isElement(child) && child.name === name) return child;
   return undefined;
 }
 
 /** Returns the concatenated text and CDATA directly inside an element. */
-export function textOf(parent: XmlElement | undefined): string {
+export function elementText(parent: XmlElement | undefined): string {
   let text = '';
   for (const child of parent?.children ?? []) if (!isElement(child)) text += child.text;
   return text;
 }
 
 /** Returns an element's text and the location where that text starts. */
-export function templateOf(parent: XmlElement): { text: string; place: Spot } {
+export function getTextWithLocation(parent: XmlElement): { text: string; place: WrapperLocation } {
   const first = parent.children.find((child): child is XmlText => !isElement(child));
-  return { text: textOf(parent), place: { file: first?.file ?? parent.file, line: first?.line ?? parent.line } };
+  return { text: elementText(parent), place: { file: first?.file ?? parent.file, line: first?.line ?? parent.line } };
 }
 
 /** Returns the source location of a zero-based line of an element's text, accounting for tokens and comments. */
-export function spotOfLine(parent: XmlElement, index: number): Spot {
+export function getTextLineLocation(parent: XmlElement, index: number): WrapperLocation {
   let left = index;
-  let last: Spot = parent;
+  let last: WrapperLocation = parent;
   for (const child of parent.children) {
     if (isElement(child)) continue;
     const count = child.text.split('\n').length - 1;
@@ -84,7 +84,7 @@ export function spotOfLine(parent: XmlElement, index: number): Spot {
 }
 
 /** Parses a boolean attribute as Galaxy does. */
-export function flag(value: string | undefined, otherwise: boolean): boolean {
+export function parseXmlBoolean(value: string | undefined, otherwise: boolean): boolean {
   if (value === undefined) return otherwise;
   return ['true', 'yes', 'on', '1'].includes(value.trim().toLowerCase());
 }

@@ -4,26 +4,33 @@
  * ignored with a warning.
  */
 
-import { malformed, unsupported } from '../errors.js';
-import type { ToolBody, ToolHead } from '../loaded.js';
-import { isOperationId } from '../operation-ids.js';
+import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
+import type { ToolBody, ToolMetadata } from '../loaded.js';
+import { isCollectionOperationId } from '../operation-ids.js';
 import { parseOutputs, providedMetadataFile } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
-import type { Note } from '../problem.js';
+import type { WrapperWarning } from '../problem.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
 import { parseHooks } from './code-xml.js';
-import { DATA_MANAGER } from './data-manager-conf.js';
+import { DATA_MANAGER_TOOL_TYPE } from './data-manager-conf.js';
 import { parseDataSource } from './data-source-xml.js';
-import { INTERACTIVE, parseEntryPoints } from './entry-point-xml.js';
+import { INTERACTIVE_TOOL_TYPE, parseEntryPoints } from './entry-point-xml.js';
 import { parseConfigFiles, parseEnvironment } from './environment-xml.js';
-import { failureRules } from './failure-rules.js';
-import type { Expanded } from './macros.js';
-import { type ProfileRules, profileOf } from './profile.js';
-import { templateIn } from './source-template.js';
+import { parseFailureRules } from './failure-rules.js';
+import type { ExpandedWrapper } from './macros.js';
+import { type ProfileRules, resolveProfileRules } from './profile.js';
+import { compileElementTemplate } from './source-template.js';
 import type { ToolTest } from './test-case.js';
 import { parseTests } from './test-xml.js';
-import { element, elements, flag, templateOf, textOf, type XmlElement } from './wrapper-xml.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  getTextWithLocation,
+  parseXmlBoolean,
+  type XmlElement,
+} from './wrapper-xml.js';
 
 /** Children of `<tool>` that are supported or do not affect jobs. */
 const KNOWN_ELEMENTS = new Set([
@@ -72,123 +79,125 @@ export interface WrapperOptions {
 }
 
 /** Parses a macro-expanded `<tool>` into its metadata (`head`) and body. */
-export function readTool(expanded: Expanded, options: WrapperOptions): { head: ToolHead; body: ToolBody } {
+export function readTool(expanded: ExpandedWrapper, options: WrapperOptions): { head: ToolMetadata; body: ToolBody } {
   const { root } = expanded;
-  const notes: Note[] = [];
-  const rules = profileOf(root.attributes.profile, root.attributes.python_template_version, root);
+  const notes: WrapperWarning[] = [];
+  const rules = resolveProfileRules(root.attributes.profile, root.attributes.python_template_version, root);
   const internal = root.attributes.tool_type === 'node';
   const isSource = root.attributes.tool_type === DATA_SOURCE;
   // Ignore a data source's command: it calls Galaxy's download script, which the node replaces.
-  const command = isSource ? undefined : element(root, 'command');
-  const ownAction = isOperationId(root.attributes.id ?? '') ? 'operation' : 'internal';
+  const command = isSource ? undefined : childElement(root, 'command');
+  const ownAction = isCollectionOperationId(root.attributes.id ?? '') ? 'operation' : 'internal';
   const isExpression = root.attributes.tool_type === EXPRESSION;
   const action = isSource ? 'source' : internal ? ownAction : isExpression ? 'expression' : 'command';
   checkElements(expanded, notes);
   const hooks = parseHooks(expanded, notes);
   checkKind(root, internal, rules);
-  checkRequiredFiles(element(root, 'required_files'));
-  if (!command && action === 'command') throw malformed('the tool has no <command>', root);
+  checkRequiredFiles(childElement(root, 'required_files'));
+  if (!command && action === 'command') throw invalidWrapperError('the tool has no <command>', root);
   const body = parseBody(expanded, command, rules, notes, options.check);
   body.hooks = hooks;
   if (isExpression) body.expression = expressionOf(root, body);
   const head = parseMetadata(root, action, rules, notes, options.file);
-  if (root.attributes.tool_type === INTERACTIVE) {
+  if (root.attributes.tool_type === INTERACTIVE_TOOL_TYPE) {
     head.entryPoints = parseEntryPoints(root, { check: options.check, python: rules.python }, notes);
   }
-  if (root.attributes.tool_type === DATA_MANAGER) head.managesData = { file: options.file, line: root.line };
+  if (root.attributes.tool_type === DATA_MANAGER_TOOL_TYPE) head.managesData = { file: options.file, line: root.line };
   return { head, body };
 }
 
 function parseMetadata(
   root: XmlElement,
-  action: ToolHead['action'],
+  action: ToolMetadata['action'],
   rules: ProfileRules,
-  notes: Note[],
+  notes: WrapperWarning[],
   file: string,
-): ToolHead {
+): ToolMetadata {
   const { id = '', name, version } = root.attributes;
-  const help = element(root, 'help');
-  const icon = element(root, 'icon')?.attributes.src;
+  const help = childElement(root, 'help');
+  const icon = childElement(root, 'icon')?.attributes.src;
   return {
     id,
     version: version ?? '1.0.0',
     name: name ?? id,
-    description: textOf(element(root, 'description')).trim(),
+    description: elementText(childElement(root, 'description')).trim(),
     profile: rules.profile,
     file,
-    hidden: flag(root.attributes.hidden ?? textOf(element(root, 'hidden')), false),
-    requirements: parseRequirements(element(root, 'requirements'), notes),
-    help: textOf(help),
+    hidden: parseXmlBoolean(root.attributes.hidden ?? elementText(childElement(root, 'hidden')), false),
+    requirements: parseRequirements(childElement(root, 'requirements'), notes),
+    help: elementText(help),
     helpFormat: help?.attributes.format ?? 'restructuredtext',
-    citations: parseCitations(element(root, 'citations'), notes),
-    xrefs: parseXrefs(element(root, 'xrefs')),
-    edamOperations: texts(element(root, 'edam_operations'), 'edam_operation'),
-    edamTopics: texts(element(root, 'edam_topics'), 'edam_topic'),
+    citations: parseCitations(childElement(root, 'citations'), notes),
+    xrefs: parseXrefs(childElement(root, 'xrefs')),
+    edamOperations: texts(childElement(root, 'edam_operations'), 'edam_operation'),
+    edamTopics: texts(childElement(root, 'edam_topics'), 'edam_topic'),
     action,
     ...(action === 'source' ? { dataSource: parseDataSource(root) } : {}),
     ...(icon ? { icon } : {}),
     license: root.attributes.license,
-    creators: parseCreators(element(root, 'creator')),
+    creators: parseCreators(childElement(root, 'creator')),
     notes,
   };
 }
 
 function parseBody(
-  { root, templates }: Expanded,
+  { root, templates }: ExpandedWrapper,
   command: XmlElement | undefined,
   rules: ProfileRules,
-  notes: Note[],
+  notes: WrapperWarning[],
   check: boolean,
 ): ToolBody {
   const rendering = { check, python: rules.python };
-  const options = element(root, 'options');
+  const options = childElement(root, 'options');
   const sharedHome = command?.attributes.use_shared_home;
   let tests: ToolTest[] | undefined;
   return {
-    inputs: parseInputs(element(root, 'inputs'), {
-      sanitize: flag(options?.attributes.sanitize, true),
+    inputs: parseInputs(childElement(root, 'inputs'), {
+      sanitize: parseXmlBoolean(options?.attributes.sanitize, true),
       takesFailed: root.attributes.tool_type === 'node',
       check,
       rules,
     }),
-    outputs: parseOutputs(element(root, 'outputs'), {
+    outputs: parseOutputs(childElement(root, 'outputs'), {
       ...rendering,
       trimFromWorkDir: rules.trimFromWorkDir,
       notes,
       takesValues: root.attributes.tool_type === EXPRESSION,
     }),
-    providedMetadataFile: providedMetadataFile(element(root, 'outputs')),
+    providedMetadataFile: providedMetadataFile(childElement(root, 'outputs')),
     command: command && {
-      template: templateIn(command, rendering),
+      template: compileElementTemplate(command, rendering),
       interpreter: interpreterOf(command, rules, notes),
-      strict: flag(command.attributes.strict, rules.strictShell),
+      strict: parseXmlBoolean(command.attributes.strict, rules.strictShell),
       spot: { file: command.file, line: command.line },
     },
-    configFiles: parseConfigFiles(element(root, 'configfiles'), rendering),
-    environment: parseEnvironment(element(root, 'environment_variables'), rendering, root.attributes.tool_type),
-    failureRules: failureRules(command, elements(root, 'stdio'), rules, notes),
+    configFiles: parseConfigFiles(childElement(root, 'configfiles'), rendering),
+    environment: parseEnvironment(childElement(root, 'environment_variables'), rendering, root.attributes.tool_type),
+    failureRules: parseFailureRules(command, childElements(root, 'stdio'), rules, notes),
     rules,
-    home: (sharedHome === undefined ? rules.jobHome : !flag(sharedHome, false)) ? 'job' : 'shared',
-    versionCommand: versionCommandOf(element(root, 'version_command')),
+    home: (sharedHome === undefined ? rules.jobHome : !parseXmlBoolean(sharedHome, false)) ? 'job' : 'shared',
+    versionCommand: versionCommandOf(childElement(root, 'version_command')),
     templates: Object.fromEntries(templates),
     get templateText() {
-      const others = ['configfiles', 'environment_variables'].flatMap((name) => elements(element(root, name)));
-      return [...[command, ...others].map((one) => textOf(one)), ...templates.values()].join('\n');
+      const others = ['configfiles', 'environment_variables'].flatMap((name) =>
+        childElements(childElement(root, name)),
+      );
+      return [...[command, ...others].map((one) => elementText(one)), ...templates.values()].join('\n');
     },
     // Parse tests lazily: only the test runner needs them, and they never affect whether the tool loads.
     get tests() {
-      tests ??= parseTests(elements(root, 'tests'));
+      tests ??= parseTests(childElements(root, 'tests'));
       return tests;
     },
   };
 }
 
-function checkElements({ root }: Expanded, notes: Note[]): void {
-  for (const child of elements(root)) {
+function checkElements({ root }: ExpandedWrapper, notes: WrapperWarning[]): void {
+  for (const child of childElements(root)) {
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
-    if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE) continue;
+    if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE_TOOL_TYPE) continue;
     if (child.name === EXPRESSION && root.attributes.tool_type === EXPRESSION) continue;
-    if (UNSUPPORTED_ELEMENTS.has(child.name)) throw unsupported(`<${child.name}>`, child);
+    if (UNSUPPORTED_ELEMENTS.has(child.name)) throw unsupportedFeatureError(`<${child.name}>`, child);
     if (KNOWN_ELEMENTS.has(child.name)) continue;
     const { file, line } = child;
     notes.push({ file, line, message: `unknown element <${child.name}> in <tool> is ignored` });
@@ -197,38 +206,38 @@ function checkElements({ root }: Expanded, notes: Note[]): void {
 
 function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): void {
   const { id, name, version, tool_type: toolType } = root.attributes;
-  if (!id) throw malformed('the tool has no id', root);
+  if (!id) throw invalidWrapperError('the tool has no id', root);
   if (!version?.trim() && !rules.versionOptional) {
-    throw malformed(`the tool has no version, which profile ${rules.profile} requires`, root);
+    throw invalidWrapperError(`the tool has no version, which profile ${rules.profile} requires`, root);
   }
   for (const text of [id, version, name]) {
     if ((text?.length ?? 0) > TEXT_CHARS_MAX) {
-      throw malformed(`the id, the name or the version is longer than ${TEXT_CHARS_MAX} characters`, root);
+      throw invalidWrapperError(`the id, the name or the version is longer than ${TEXT_CHARS_MAX} characters`, root);
     }
   }
-  if (internal && !INTERNAL.has(id) && !isOperationId(id))
-    throw unsupported('tool_type="node" for a tool that is not built in', root);
+  if (internal && !INTERNAL.has(id) && !isCollectionOperationId(id))
+    throw unsupportedFeatureError('tool_type="node" for a tool that is not built in', root);
   if (
     toolType !== undefined &&
-    !['default', DATA_SOURCE, INTERACTIVE, DATA_MANAGER, EXPRESSION].includes(toolType) &&
+    !['default', DATA_SOURCE, INTERACTIVE_TOOL_TYPE, DATA_MANAGER_TOOL_TYPE, EXPRESSION].includes(toolType) &&
     !internal
   ) {
-    throw unsupported(`tool_type="${toolType}"`, root);
+    throw unsupportedFeatureError(`tool_type="${toolType}"`, root);
   }
 }
 
 function expressionOf(root: XmlElement, { outputs }: ToolBody): NonNullable<ToolBody['expression']> {
-  const given = element(root, EXPRESSION);
-  if (given === undefined) throw malformed('the expression tool has no <expression>', root);
+  const given = childElement(root, EXPRESSION);
+  if (given === undefined) throw invalidWrapperError('the expression tool has no <expression>', root);
   if (given.attributes.type !== 'ecma5.1')
-    throw unsupported(`<expression type="${given.attributes.type ?? ''}">`, given);
+    throw unsupportedFeatureError(`<expression type="${given.attributes.type ?? ''}">`, given);
   if (outputs.some(({ kind }) => kind === 'collection'))
-    throw unsupported('a collection as the output of an expression', given);
-  const { text, place } = templateOf(given);
+    throw unsupportedFeatureError('a collection as the output of an expression', given);
+  const { text, place } = getTextWithLocation(given);
   return { code: text, spot: place };
 }
 
-function interpreterOf(command: XmlElement, rules: ProfileRules, notes: Note[]): string | undefined {
+function interpreterOf(command: XmlElement, rules: ProfileRules, notes: WrapperWarning[]): string | undefined {
   const { interpreter } = command.attributes;
   if (!interpreter || rules.interpreter) return interpreter || undefined;
   const { file, line } = command;
@@ -237,8 +246,8 @@ function interpreterOf(command: XmlElement, rules: ProfileRules, notes: Note[]):
 }
 
 function versionCommandOf(given: XmlElement | undefined): ToolBody['versionCommand'] {
-  if (!given || textOf(given).trim() === '') return undefined;
-  const { text, place } = templateOf(given);
+  if (!given || elementText(given).trim() === '') return undefined;
+  const { text, place } = getTextWithLocation(given);
   return { text: text.trim(), interpreter: given.attributes.interpreter, spot: place };
 }
 
@@ -246,12 +255,12 @@ function versionCommandOf(given: XmlElement | undefined): ToolBody['versionComma
  * Only validates `<required_files>`. Galaxy uses it to stage files remotely, but our jobs see the tool's whole folder.
  */
 function checkRequiredFiles(given: XmlElement | undefined): void {
-  for (const child of elements(given)) {
+  for (const child of childElements(given)) {
     if (child.name !== 'include' && child.name !== 'exclude') continue;
-    if (!child.attributes.path) throw malformed(`an <${child.name}> in <required_files> has no path`, child);
+    if (!child.attributes.path) throw invalidWrapperError(`an <${child.name}> in <required_files> has no path`, child);
   }
 }
 
 function texts(parent: XmlElement | undefined, name: string): string[] {
-  return elements(parent, name).flatMap((child) => textOf(child).trim() || []);
+  return childElements(parent, name).flatMap((child) => elementText(child).trim() || []);
 }

@@ -4,7 +4,7 @@
  * The xmldom package is not used: it is several times slower (startup reads thousands of wrappers), reports some errors
  * without a position, and sets its own depth and entity policy. Tests compare the two parsers.
  */
-import { printable } from '../../../protocol/runtime/errors.js';
+import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import type { XmlElement, XmlText } from './wrapper-xml.js';
 
 export const XML_LIMITS = {
@@ -15,7 +15,7 @@ export const XML_LIMITS = {
 };
 
 /** An XML syntax or limit error, with its position. */
-export class XmlFault extends Error {
+export class XmlParseError extends Error {
   constructor(
     readonly reason: string,
     readonly line: number,
@@ -46,7 +46,7 @@ const FORBIDDEN = /[^\t\n\r\u0020-\ufffd]/;
 
 /**
  * Parses XML text and returns the root element.
- * @throws `XmlFault`
+ * @throws `XmlParseError`
  */
 export function readXml(given: string, file: string): XmlElement {
   const source = given.includes('\r') ? given.replace(/\r\n?/g, '\n') : given;
@@ -117,7 +117,7 @@ class Reader {
     }
     const unclosed = open.at(-1);
     if (unclosed) {
-      throw new XmlFault(`<${unclosed.name}> is never closed`, unclosed.line, unclosed.column ?? 1);
+      throw new XmlParseError(`<${unclosed.name}> is never closed`, unclosed.line, unclosed.column ?? 1);
     }
     if (!root) throw this.fault('there is no root element');
     return root;
@@ -210,9 +210,10 @@ class Reader {
       }
       if (next === undefined) {
         this.at = from;
-        throw new XmlFault(`the tag <${name} is never closed`, line, column);
+        throw new XmlParseError(`the tag <${name} is never closed`, line, column);
       }
-      if (before === this.at) throw this.fault(`expected a space, / or > in <${name}>, found ${printable(next)}`);
+      if (before === this.at)
+        throw this.fault(`expected a space, / or > in <${name}>, found ${sanitiseForDisplay(next)}`);
       if (++count > XML_LIMITS.attributesMax) {
         throw this.fault(`<${name}> has more than ${XML_LIMITS.attributesMax} attributes`);
       }
@@ -223,7 +224,7 @@ class Reader {
   private attribute(tag: string, attributes: Record<string, string>): void {
     const key = this.name();
     if (key === '') {
-      throw this.fault(`${printable(this.source[this.at] ?? '')} cannot begin an attribute of <${tag}>`);
+      throw this.fault(`${sanitiseForDisplay(this.source[this.at] ?? '')} cannot begin an attribute of <${tag}>`);
     }
     if (key === '__proto__') throw this.fault('an attribute may not be called __proto__');
     if (Object.hasOwn(attributes, key)) throw this.fault(`<${tag}> has the attribute ${key} twice`);
@@ -320,8 +321,8 @@ class Reader {
     return end < 0 ? Number.POSITIVE_INFINITY : end;
   }
 
-  private fault(reason: string): XmlFault {
-    return new XmlFault(reason, this.line, Math.max(1, this.at - this.lineStart + 1));
+  private fault(reason: string): XmlParseError {
+    return new XmlParseError(reason, this.line, Math.max(1, this.at - this.lineStart + 1));
   }
 }
 

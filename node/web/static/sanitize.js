@@ -3,7 +3,7 @@
  * the DOM functions that they use for it, so that every field is sanitised, whichever node stored it and when.
  *
  * HTML is parsed once, in a document that loads and runs nothing, and the cleaned nodes are moved into the page. They are
- * never serialised and parsed again, because a second parse can give a different tree. See docs/decisions/059-users-text.md.
+ * never serialised and parsed again, because a second parse can give a different tree. See docs/design/decisions/059-users-text.md.
  */
 (() => {
   /** These elements run code, act on the whole page, hide content from the cleaner, or change attributes after it. */

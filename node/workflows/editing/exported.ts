@@ -1,9 +1,9 @@
 /** Adds the fields of a downloaded .ga file that Galaxy derives from its tools, and that other programs read. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { isInput } from '../check.js';
+import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { type StepModelDeps, toolOfStep } from '../step-model.js';
+import { resolveStepTool, type StepModelDeps } from '../step-model.js';
 
 type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
 
@@ -11,10 +11,10 @@ type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
  * Adds each step's `inputs` and `outputs` lists for export. Imported lists are preserved, so the workflow is exported
  * unchanged.
  */
-export function forExport(definition: WorkflowDefinition, deps: Deps): WorkflowDefinition {
+export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: Deps): WorkflowDefinition {
   const steps = definition.steps.map((step): WorkflowStep => {
-    if (step.subworkflow) return { ...step, subworkflow: forExport(step.subworkflow, deps) };
-    const { tool } = toolOfStep(step, deps);
+    if (step.subworkflow) return { ...step, subworkflow: prepareWorkflowForExport(step.subworkflow, deps) };
+    const { tool } = resolveStepTool(step, deps);
     const given = (list: JsonValue | undefined) => (Array.isArray(list) && list.length > 0 ? list : undefined);
     const inputs = given(step.rest.inputs) ?? getRuntimeInputs(step, tool?.name ?? step.tool?.id ?? '');
     const outputs =
@@ -25,7 +25,7 @@ export function forExport(definition: WorkflowDefinition, deps: Deps): WorkflowD
 }
 
 function getRuntimeInputs({ type, label, annotation, state }: WorkflowStep, tool: string): JsonObject[] {
-  if (isInput(type)) return label ? [{ name: label, description: annotation }] : [];
+  if (isInputStepType(type)) return label ? [{ name: label, description: annotation }] : [];
   const hasRuntimeValue = (value: JsonValue): boolean =>
     isObject(value) && (value.__class__ === 'RuntimeValue' || Object.values(value).some(hasRuntimeValue));
   return Object.entries(state)

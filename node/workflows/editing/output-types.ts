@@ -20,7 +20,7 @@ interface Output {
 }
 
 /** The outputs of each step, after mapping over collections and changes of datatype. */
-export function resolvedOutputs<T extends Output>(
+export function inferStepOutputTypes<T extends Output>(
   steps: readonly WorkflowStep[],
   models: readonly { inputs: Input[]; outputs: T[] }[],
 ): T[][] {

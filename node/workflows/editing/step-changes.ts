@@ -6,14 +6,14 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { innerInputs, innerOutputs } from '../check.js';
-import { ORDER_ONLY, type WorkflowDefinition } from '../definition.js';
+import { getSubworkflowInputs, getSubworkflowOutputs } from '../check.js';
+import { ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js';
 import { workflowErrors } from '../errors.js';
-import { readState } from '../ga.js';
-import { getValue, setValue } from '../step-defaults.js';
-import { type StepModelDeps, toolOfStep } from '../step-model.js';
-import { isControlInput, isPlaceholder, parameterFinder, unplacedValues } from '../step-parameters.js';
-import { toolStepForm } from '../tool-form.js';
+import { parseStepToolState } from '../ga.js';
+import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';
+import { resolveStepTool, type StepModelDeps } from '../step-model.js';
+import { createParameterFinder, findUnmatchedValues, isControlInput, isPlaceholder } from '../step-parameters.js';
+import { buildToolStepForm } from '../tool-form.js';
 
 /** The type of workflow input that can feed each type of tool parameter. */
 const INPUT_TYPES = new Map([
@@ -23,7 +23,7 @@ const INPUT_TYPES = new Map([
   ['data_column', 'integer'],
 ]);
 
-export class StepChanges {
+export class StepRefactorer {
   /** Messages of the current action, in the format of Galaxy's `RefactorActionExecutionMessage`. */
   private readonly messages: JsonObject[] = [];
   private used: Map<unknown, JsonValue[]> | undefined;
@@ -49,7 +49,7 @@ export class StepChanges {
     const adjusted = (path: string, text: string) =>
       this.report(step, 'tool_state_adjustment', text, { input_name: path });
     const reported = this.messages.length;
-    const before = parameterFinder(tool.inputs, stored.state);
+    const before = createParameterFinder(tool.inputs, stored.state);
     for (const [path, { value, default_value: fallback = null, is_dynamic: needsData }] of stored.fields) {
       const isAskedLater = isPlaceholder(value) || (typeof value === 'string' && value.includes('${'));
       if (!stored.errors[path] || needsData || isAskedLater || value === fallback) continue;
@@ -60,15 +60,15 @@ export class StepChanges {
         path,
         `${isCase ? 'The selected case is unavailable. ' : ''}${stored.errors[path]} Using default: '${fallback}'.`,
       );
-      setValue(given, path, fallback);
+      setStepValueAtPath(given, path, fallback);
     }
     const { state, fields } =
       (this.messages.length > reported && this.formOf({ ...step, tool_state: given })) || stored;
     for (const [path, { label, value }] of fields) {
-      if (getValue(given, path) !== undefined || isPlaceholder(value)) continue;
+      if (getStepValueAtPath(given, path) !== undefined || isPlaceholder(value)) continue;
       adjusted(path, `No value found for '${label || path}'. Using default: '${value}'.`);
     }
-    for (const path of unplacedValues(given, parameterFinder(tool.inputs, state))) {
+    for (const path of findUnmatchedValues(given, createParameterFinder(tool.inputs, state))) {
       adjusted(path, `Version ${tool.version} has no parameter '${path}', so its value was removed.`);
     }
     step.tool_state = state;
@@ -80,18 +80,18 @@ export class StepChanges {
     // Obsolete values and connections can only be identified if the requested tool version is installed.
     if (tool === undefined || change) return;
     this.fillDefaults(step);
-    const finder = parameterFinder(tool.inputs, readState(step.tool_state));
+    const finder = createParameterFinder(tool.inputs, parseStepToolState(step.tool_state));
     this.dropLost(step, (path) => finder(path).length > 0, new Set(tool.outputs.map(({ name }) => name)));
   }
 
   subworkflowUpgraded(step: JsonObject, definition: WorkflowDefinition): void {
-    const inputs = innerInputs(definition);
+    const inputs = getSubworkflowInputs(definition);
     // The inputs may have moved, so they are found again by name.
     for (const [, sources] of connectionsOf(step)) for (const one of sources) delete one.input_subworkflow_step_id;
     this.dropLost(
       step,
       (name) => inputs.has(name) || inputs.has(name.split(':')[0] as string),
-      innerOutputs(definition),
+      getSubworkflowOutputs(definition),
     );
   }
 
@@ -101,7 +101,7 @@ export class StepChanges {
    */
   inputFor(step: JsonObject, path: string): JsonObject & { type: string } {
     const { tool } = this.toolOf(step);
-    const [parameter] = parameterFinder(tool?.inputs ?? [], readState(step.tool_state))(path);
+    const [parameter] = createParameterFinder(tool?.inputs ?? [], parseStepToolState(step.tool_state))(path);
     const type = INPUT_TYPES.get(parameter?.type ?? '');
     if (parameter === undefined || type === undefined) {
       const reason = `has no parameter "${path.slice(0, 200)}" that can become an input`;
@@ -127,8 +127,8 @@ export class StepChanges {
     for (const step of this.steps) {
       const { given = {}, fields = [] } = this.formOf(step) ?? {};
       for (const [path] of fields) {
-        if (getValue(given, path) !== variable) continue;
-        setValue(given, path, { __class__: 'ConnectedValue' });
+        if (getStepValueAtPath(given, path) !== variable) continue;
+        setStepValueAtPath(given, path, { __class__: 'ConnectedValue' });
         step.tool_state = given;
         uses.push({ step, path });
       }
@@ -150,7 +150,8 @@ export class StepChanges {
 
   private dropLost(step: JsonObject, hasInput: (path: string) => boolean, outputs: Pick<Set<string>, 'has'>): void {
     const when = typeof step.when === 'string' ? step.when : undefined;
-    const isGone = (name: JsonValue | undefined) => Boolean(name) && name !== ORDER_ONLY && !outputs.has(String(name));
+    const isGone = (name: JsonValue | undefined) =>
+      Boolean(name) && name !== ORDER_ONLY_CONNECTION && !outputs.has(String(name));
     // Check the other steps only if a connected output was removed, which is rare.
     this.used ??= usedOutputs(this.steps);
     for (const target of this.used.get(step.id)?.some(isGone) ? this.steps : [step]) {
@@ -190,7 +191,7 @@ export class StepChanges {
     change?: string;
   } {
     if (type !== 'tool' || this.deps === undefined) return {};
-    return toolOfStep(
+    return resolveStepTool(
       { tool: { id: String(id), version: String(version ?? ''), ...(uuid ? { uuid: String(uuid) } : {}) } },
       this.deps,
     );
@@ -200,9 +201,9 @@ export class StepChanges {
     const { tool } = this.toolOf(step);
     if (tool === undefined || this.deps === undefined) return undefined;
     this.count?.(step.tool_state);
-    const given = readState(step.tool_state) ?? {};
+    const given = parseStepToolState(step.tool_state) ?? {};
     const connected = new Set(connectionsOf(step).flatMap(([path, sources]) => (sources.length > 0 ? path : [])));
-    return { tool, given, ...toolStepForm(this.deps.toolbox, tool, this.deps.context, given, connected) };
+    return { tool, given, ...buildToolStepForm(this.deps.toolbox, tool, this.deps.context, given, connected) };
   }
 
   private report(

@@ -4,16 +4,16 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { OutputChange } from '../../../protocol/account/kinds/job.js';
-import { tagText } from '../../data/datasets/tag-text.js';
-import { operationOf } from '../../jobs/collection-ops/operations.js';
-import type { ImplicitCollection, Submission } from '../../jobs/job.js';
+import type { OutputPostJobActions } from '../../../protocol/account/kinds/job.js';
+import { normalizeTag } from '../../data/datasets/tag-text.js';
+import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
+import type { ImplicitCollection, JobSubmission } from '../../jobs/job.js';
 import { nameTags } from '../../jobs/submit/name-tags.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { PostJobAction, WorkflowStep } from '../definition.js';
 
 /** The supported post-job action types. Galaxy accepts the last two but ignores them. */
-export const ACTION_TYPES: ReadonlySet<string> = new Set([
+export const POST_JOB_ACTION_TYPES: ReadonlySet<string> = new Set([
   'RenameDatasetAction',
   'HideDatasetAction',
   'ChangeDatatypeAction',
@@ -28,7 +28,7 @@ export const ACTION_TYPES: ReadonlySet<string> = new Set([
 ]);
 
 /** The actions of a step, followed by those that the request adds for this invocation alone. */
-export function actionsOf(step: Pick<WorkflowStep, 'actions'>, requested: JsonObject = {}): PostJobAction[] {
+export function getPostJobActions(step: Pick<WorkflowStep, 'actions'>, requested: JsonObject = {}): PostJobAction[] {
   const given = requested.__POST_JOB_ACTIONS__ ?? {};
   const added = (typeof given === 'object' ? Object.values(given) : [given]).map((one): PostJobAction => {
     const {
@@ -41,14 +41,14 @@ export function actionsOf(step: Pick<WorkflowStep, 'actions'>, requested: JsonOb
   return [...step.actions, ...added];
 }
 
-export interface NamesFor {
+export interface RenameTemplateContext {
   /** Values for `${name}` placeholders. */
   replacements: Readonly<Record<string, string>>;
   /**
    * Resolves `#{input}`: returns the name of the data at a parameter path, or of the job's own element in a mapped
    * step.
    */
-  inputName(path: string, job?: Submission): string | undefined;
+  inputName(path: string, job?: JobSubmission): string | undefined;
 }
 
 interface Output {
@@ -62,18 +62,22 @@ interface Output {
 }
 
 interface Planned {
-  submissions: Submission[];
+  submissions: JobSubmission[];
   implicit: ImplicitCollection[];
 }
 
-export function withActions(planned: Planned, actions: readonly PostJobAction[], names: NamesFor): Planned {
+export function applyPostJobActions(
+  planned: Planned,
+  actions: readonly PostJobAction[],
+  names: RenameTemplateContext,
+): Planned {
   if (actions.length === 0) return planned;
   const isRemoving = actions.some(({ type }) => type === 'RemoveTagDatasetAction');
   const { submissions, implicit } = isRemoving ? withOwnTags(planned) : planned;
   const applyForJob =
-    (job?: Submission) =>
+    (job?: JobSubmission) =>
     <T extends Output>(output: T): T => {
-      const own: NamesFor = { ...names, inputName: (path) => names.inputName(path, job) };
+      const own: RenameTemplateContext = { ...names, inputName: (path) => names.inputName(path, job) };
       return actions.reduce((result, action) => applyAction(result, action, own), output);
     };
   return {
@@ -98,11 +102,11 @@ export function withActions(planned: Planned, actions: readonly PostJobAction[],
 
 /** Returns the changes that a job must apply when it finishes, to discovered elements and copied datasets. */
 function laterChanges(
-  job: Submission,
+  job: JobSubmission,
   actions: readonly PostJobAction[],
-  names: NamesFor,
-): Pick<Submission, 'outputChanges'> {
-  const changes = new Map<string, OutputChange>();
+  names: RenameTemplateContext,
+): Pick<JobSubmission, 'outputChanges'> {
+  const changes = new Map<string, OutputPostJobActions>();
   for (const { name } of [...job.outputs.filter(({ element }) => !element), ...(job.collections ?? [])]) {
     const own = actions.filter(({ output }) => output === '' || output === name);
     const blank: Output = { name, label: '', hidden: false };
@@ -110,7 +114,7 @@ function laterChanges(
     const removedTags = own.flatMap((one) =>
       one.type === 'RemoveTagDatasetAction' ? tagsIn(one.arguments, names) : [],
     );
-    const isCopy = operationOf(job.tool) !== undefined && own.length > 0;
+    const isCopy = findCollectionOperation(job.tool) !== undefined && own.length > 0;
     const ofCopy = isCopy && { ...(label && { name: label }), addedTags: tags, removedTags };
     if (ofCopy || extension) changes.set(name, { ...ofCopy, ...(extension && { extension }) });
   }
@@ -142,7 +146,7 @@ function withOwnTags({ submissions, implicit }: Planned): Planned {
   };
 }
 
-function applyAction<T extends Output>(output: T, action: PostJobAction, names: NamesFor): T {
+function applyAction<T extends Output>(output: T, action: PostJobAction, names: RenameTemplateContext): T {
   const isInherited = action.type === 'ChangeDatatypeAction' && action.output === output.element?.collection;
   if (action.output !== '' && action.output !== output.name && !isInherited) return output;
   const given = action.arguments;
@@ -170,9 +174,9 @@ function applyAction<T extends Output>(output: T, action: PostJobAction, names: 
   }
 }
 
-function tagsIn(given: JsonObject, { replacements }: NamesFor): string[] {
+function tagsIn(given: JsonObject, { replacements }: RenameTemplateContext): string[] {
   const all = substitute(String(given.tags ?? ''), replacements).split(',');
-  return all.map(tagText).filter((tag) => tag !== '');
+  return all.map(normalizeTag).filter((tag) => tag !== '');
 }
 
 function columnsIn(given: JsonObject): JsonObject {
@@ -184,7 +188,7 @@ function columnsIn(given: JsonObject): JsonObject {
 }
 
 /** Expands a rename template such as `${sample} mapped` or `#{input1 | basename | upper}`. */
-function nameFrom(template: string, { replacements, inputName }: NamesFor): string {
+function nameFrom(template: string, { replacements, inputName }: RenameTemplateContext): string {
   const name = template.replace(/#\{([^{}]*)\}/g, (_, inner: string) => {
     const [path = '', ...operations] = inner.split('|').map((part) => part.trim());
     // In a template, `|` introduces an operation, so nested parameter paths are written with dots.

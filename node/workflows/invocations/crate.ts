@@ -5,18 +5,24 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
-import { datasetsIn } from '../../data/collections/places.js';
-import { withoutNodePaths } from '../../data/datasets/command-line.js';
-import type { StoreMember } from '../../data/model-store/export.js';
-import { addressOf, type Crate, type Reference } from '../../data/model-store/ro-crate.js';
+import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { redactNodePaths } from '../../data/datasets/command-line.js';
+import type { ModelStoreMember } from '../../data/model-store/export.js';
+import { type CrateEntityRef, pathToCrateId, type RoCrateBuilder } from '../../data/model-store/ro-crate.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { toolAddress } from '../../toolbox/tool-address.js';
+import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { GALAXY_VERSION } from '../../version.js';
-import { isInput } from '../check.js';
+import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { inputRules } from './input-rules.js';
-import { type Invocation, innerOf, jobsIn, jobsWithin, outputOf } from './progress.js';
+import { getInputConstraints } from './input-rules.js';
+import {
+  getAllInvocationJobs,
+  getExistingStepJobs,
+  getSubworkflowInvocation,
+  type Invocation,
+  resolveStepOutput,
+} from './progress.js';
 
 /** Maximum number of jobs described in the crate. Any others appear only in the archive's job list. */
 const JOBS_MAX = 10_000;
@@ -31,21 +37,24 @@ const STATUS = 'http://schema.org';
 const WORKFLOW = ['SoftwareSourceCode', 'ComputationalWorkflow', 'HowTo'];
 
 const VALUE_TYPES: Readonly<Record<string, string>> = {
-  ...{ data_input: 'File', data_collection_input: 'Collection' },
-  ...{ integer: 'Integer', float: 'Float', boolean: 'Boolean' },
+  data_input: 'File',
+  data_collection_input: 'Collection',
+  integer: 'Integer',
+  float: 'Float',
+  boolean: 'Boolean',
 };
 
-export interface RunInCrate {
+export interface RunCrateOptions {
   /** The archive member that holds the workflow file. */
-  workflow: StoreMember;
+  workflow: ModelStoreMember;
   toolbox: Pick<Toolbox, 'tool'>;
 }
 
-export function describeRun(crate: Crate, invocation: Invocation, run: RunInCrate): void {
+export function addRunToCrate(crate: RoCrateBuilder, invocation: Invocation, run: RunCrateOptions): void {
   for (const [id, name] of PROFILES) crate.conformsTo(id, name, '0.5');
   crate.conformsTo('https://w3id.org/workflowhub/workflow-ro-crate/1.0', 'Workflow RO-Crate', '1.0', { isBase: true });
   const writer = new RunWriter(crate, invocation.view, run.toolbox);
-  const main = addressOf(run.workflow.path);
+  const main = pathToCrateId(run.workflow.path);
   const file = { encodingFormat: 'application/json', contentSize: String(run.workflow.size) };
   const workflow = writer.workflow(invocation.definition, main, ['File', ...WORKFLOW], file);
   crate.say('hasPart', workflow);
@@ -66,22 +75,24 @@ export function describeRun(crate: Crate, invocation: Invocation, run: RunInCrat
 }
 
 class RunWriter {
-  readonly controls: Reference[] = [];
+  readonly controls: CrateEntityRef[] = [];
   /** Ids of the collections already described. Many jobs can read one collection, which is described only once. */
   private readonly described = new Set<string>();
   private jobsLeft = JOBS_MAX;
 
   constructor(
-    private readonly crate: Crate,
+    private readonly crate: RoCrateBuilder,
     private readonly view: AccountView,
     private readonly toolbox: Pick<Toolbox, 'tool'>,
   ) {}
 
-  workflow(definition: WorkflowDefinition, id: string, type: string[], file: JsonObject = {}): Reference {
+  workflow(definition: WorkflowDefinition, id: string, type: string[], file: JsonObject = {}): CrateEntityRef {
     const { crate } = this;
     const { license, creator } = definition.rest;
     const language = crate.add('https://w3id.org/workflowhub/workflow-ro-crate#galaxy', 'ComputerLanguage', {
-      ...{ name: 'Galaxy', identifier: 'https://galaxyproject.org/', url: 'https://galaxyproject.org/' },
+      name: 'Galaxy',
+      identifier: 'https://galaxyproject.org/',
+      url: 'https://galaxyproject.org/',
     });
     const reference = crate.add(id, type, {
       name: definition.name,
@@ -96,7 +107,7 @@ class RunWriter {
       if (isObject(one)) crate.link(id, 'creator', this.creator(one, index));
     }
     for (const [index, step] of definition.steps.entries()) {
-      if (isInput(step.type)) crate.link(id, 'input', this.input(id, index, step));
+      if (isInputStepType(step.type)) crate.link(id, 'input', this.input(id, index, step));
       for (const { output, label } of step.outputs) {
         const parameter = this.parameter(outputId(id, index, output), label ?? output, { additionalType: 'File' });
         crate.link(id, 'output', parameter);
@@ -117,10 +128,10 @@ class RunWriter {
     return reference;
   }
 
-  run(invocation: Invocation, workflow: string): Reference {
+  run(invocation: Invocation, workflow: string): CrateEntityRef {
     const { crate } = this;
     const { record, definition } = invocation;
-    const jobs = jobsWithin(invocation).flatMap((id) => this.view.get('job', id) ?? []);
+    const jobs = getAllInvocationJobs(invocation).flatMap((id) => this.view.get('job', id) ?? []);
     const isOver = record.ended !== undefined && jobs.every(({ outcome, cancelled }) => outcome || cancelled);
     const isFailed = (record.ended && record.ended.state !== 'scheduled') || jobs.some((job) => isFailure(job));
     const ends = jobs.map(({ outcome }) => outcome?.endedAt ?? 0);
@@ -136,17 +147,17 @@ class RunWriter {
     const id = action['@id'];
     crate.say('mentions', action);
     for (const [index, step] of definition.steps.entries()) {
-      if (isInput(step.type)) {
-        const given = outputOf(invocation, index, 'output');
+      if (isInputStepType(step.type)) {
+        const given = resolveStepOutput(invocation, index, 'output');
         if (given.is === 'known')
           this.linkValue(id, 'object', given.value, inputId(workflow, index), nameOf(step, index));
       }
       for (const { output, label } of step.outputs) {
-        const produced = outputOf(invocation, index, output);
+        const produced = resolveStepOutput(invocation, index, output);
         if (produced.is !== 'known') continue;
         this.linkValue(id, 'result', produced.value, outputId(workflow, index, output), label ?? output);
       }
-      const inner = step.type === 'subworkflow' ? innerOf(invocation, index) : undefined;
+      const inner = step.type === 'subworkflow' ? getSubworkflowInvocation(invocation, index) : undefined;
       const runs = inner ? [this.run(inner, innerWorkflowId(workflow, index))] : this.jobs(invocation, index, step);
       if (runs.length === 0) continue;
       const control = crate.add(`#step-${record.id}-${index}`, 'ControlAction', {
@@ -159,8 +170,8 @@ class RunWriter {
     return action;
   }
 
-  private jobs(invocation: Invocation, index: number, step: WorkflowStep): Reference[] {
-    const ids = jobsIn(invocation, index).slice(0, this.jobsLeft);
+  private jobs(invocation: Invocation, index: number, step: WorkflowStep): CrateEntityRef[] {
+    const ids = getExistingStepJobs(invocation, index).slice(0, this.jobsLeft);
     this.jobsLeft -= ids.length;
     return ids.flatMap((id) => {
       const job = this.view.get('job', id);
@@ -168,12 +179,12 @@ class RunWriter {
     });
   }
 
-  private job(job: JobRecord, instrument: Reference): Reference {
+  private job(job: JobRecord, instrument: CrateEntityRef): CrateEntityRef {
     const { crate } = this;
     const { outcome } = job;
     const action = crate.add(`#job-${job.id}`, 'CreateAction', {
       name: `Run of ${job.tool} ${job.toolVersion}`,
-      description: withoutNodePaths(outcome?.commandLine ?? '') || undefined,
+      description: redactNodePaths(outcome?.commandLine ?? '') || undefined,
       instrument,
       agent: crate.owner,
       startTime: timeOf(outcome?.startedAt ?? job.createdAt),
@@ -189,11 +200,11 @@ class RunWriter {
     return action;
   }
 
-  private tool(named: string, version: string): Reference {
+  private tool(named: string, version: string): CrateEntityRef {
     const tool = this.toolbox.tool(named, version) ?? this.toolbox.tool(named);
-    const isAddress = toolAddress(named) !== undefined;
+    const isAddress = parseShedToolId(named) !== undefined;
     return this.crate.add(
-      isAddress ? `https://${named}` : `#tool-${addressOf(`${named}/${version}`)}`,
+      isAddress ? `https://${named}` : `#tool-${pathToCrateId(`${named}/${version}`)}`,
       'SoftwareApplication',
       {
         name: tool?.name ?? named,
@@ -205,7 +216,7 @@ class RunWriter {
     );
   }
 
-  private creator(given: JsonObject, index: number): Reference {
+  private creator(given: JsonObject, index: number): CrateEntityRef {
     const text = (field: string) =>
       typeof given[field] === 'string' && given[field] !== '' ? given[field] : undefined;
     const orcid = /\d{4}-\d{4}-\d{4}-\d{3}[\dX]$/.exec(text('identifier') ?? '')?.[0];
@@ -223,8 +234,8 @@ class RunWriter {
     );
   }
 
-  private input(workflow: string, index: number, step: WorkflowStep): Reference {
-    const { optional, default: otherwise, type } = inputRules(step);
+  private input(workflow: string, index: number, step: WorkflowStep): CrateEntityRef {
+    const { optional, default: otherwise, type } = getInputConstraints(step);
     return this.parameter(inputId(workflow, index), nameOf(step, index), {
       additionalType: VALUE_TYPES[type] ?? 'Text',
       description: step.annotation || undefined,
@@ -233,7 +244,7 @@ class RunWriter {
     });
   }
 
-  private parameter(id: string, name: string, fields: Record<string, JsonValue | undefined>): Reference {
+  private parameter(id: string, name: string, fields: Record<string, JsonValue | undefined>): CrateEntityRef {
     const conformsTo = { '@id': `${BIOSCHEMAS}/FormalParameter/1.0-RELEASE` };
     return this.crate.add(id, 'FormalParameter', { name, conformsTo, ...fields });
   }
@@ -248,24 +259,24 @@ class RunWriter {
     if (given.kind === 'collection') crate.say('mentions', reference);
   }
 
-  private entity(given: InvocationInput, id: string, name: string): Reference {
+  private entity(given: InvocationInput, id: string, name: string): CrateEntityRef {
     if (given.kind === 'value') return this.crate.add(id, 'PropertyValue', { name, value: toText(given.value) });
     return given.kind === 'dataset' ? this.dataset(given.id) : this.collection(given.id);
   }
 
   /** Returns a reference to a dataset's file, or to a placeholder entity if its content is not in the archive. */
-  private dataset(id: string): Reference {
+  private dataset(id: string): CrateEntityRef {
     const name = this.view.get('dataset', id)?.name ?? id;
     return this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
   }
 
-  private collection(id: string): Reference {
+  private collection(id: string): CrateEntityRef {
     const { crate, view } = this;
     const record = view.get('collection', id);
     const reference = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
     if (this.described.has(id)) return reference;
     this.described.add(id);
-    for (const one of record ? datasetsIn(view, record) : [])
+    for (const one of record ? iterateCollectionDatasets(view, record) : [])
       crate.link(reference['@id'], 'hasPart', this.dataset(one.id));
     return reference;
   }

@@ -1,13 +1,13 @@
 /** Finds the default files and collections that a run needs, because nothing else was given in their place. Pure. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { readReferences } from '../../toolbox/parameters/data-reference.js';
+import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { isDataDefault, stepDefaults } from '../step-defaults.js';
+import { getStepDefaults, isDataDefault } from '../step-defaults.js';
 import { isEmptyValue } from '../step-parameters.js';
 import type { RequestedRun } from './request.js';
 
 /** Adds the workflow's default files and collections to a run request, wherever the request supplies no data. */
-export function withDefaultData({ steps }: WorkflowDefinition, run: RequestedRun): RequestedRun {
+export function applyDefaultInputData({ steps }: WorkflowDefinition, run: RequestedRun): RequestedRun {
   const [inputs, parameters] = [{ ...run.inputs }, { ...run.parameters }];
   const omitted = new Set<number>();
   for (const [index, step] of steps.entries()) {
@@ -28,7 +28,7 @@ export function withDefaultData({ steps }: WorkflowDefinition, run: RequestedRun
 function defaultsOf(step: WorkflowStep, omitted: ReadonlySet<number>): [string, JsonObject][] {
   const fed = step.connections.filter(({ from }) => !omitted.has(from.step));
   if (step.subworkflow === undefined) {
-    return stepDefaults(step).flatMap(([path, value]): [string, JsonObject][] =>
+    return getStepDefaults(step).flatMap(([path, value]): [string, JsonObject][] =>
       isDataDefault(value) && !fed.some(({ input }) => input === path) ? [[path, value]] : [],
     );
   }
@@ -47,6 +47,6 @@ function isDataInput({ type }: WorkflowStep): boolean {
 }
 
 function hasNoData(value: JsonValue = null): boolean {
-  const read = readReferences(value);
+  const read = parseDataReferences(value);
   return isEmptyValue(value) || ('references' in read && read.references.length === 0);
 }

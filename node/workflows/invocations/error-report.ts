@@ -1,22 +1,22 @@
 /** Builds the e-mail with which a user reports a failed invocation. No I/O. */
-import { type ReportFact, type ReportText, reportText } from '../../jobs/error-report.js';
-import { type Invocation, jobsWithin } from './progress.js';
+import { type ErrorReportField, type ErrorReportSection, formatErrorReport } from '../../jobs/error-report.js';
+import { getAllInvocationJobs, type Invocation } from './progress.js';
 
 /** Maximum number of failed jobs described in the report. Any others are only counted. */
 const JOBS_SHOWN = 10;
 
-export function invocationReport(
+export function buildInvocationErrorReport(
   invocation: Invocation,
   { message, url }: { message: string; url: string },
 ): { subject: string; text: string } {
   const { view, record, definition } = invocation;
   const owner = view.get('account', view.account);
-  const failed = jobsWithin(invocation).flatMap((id) => {
+  const failed = getAllInvocationJobs(invocation).flatMap((id) => {
     const job = view.get('job', id);
     return job?.outcome && !['ok', 'skipped', 'deleted'].includes(job.outcome.state) ? [job] : [];
   });
   const reasons = (record.ended?.messages ?? []).map((one) => JSON.stringify(one));
-  const facts: ReportFact[] = [
+  const facts: ErrorReportField[] = [
     ['User', `${owner?.username} <${owner?.email}>`],
     ['Galaxy', url],
     ['Workflow', `${definition.name} (${record.workflow})`],
@@ -25,10 +25,10 @@ export function invocationReport(
     ['State', record.ended?.state ?? 'in progress'],
     ['Failed jobs', failed.length],
   ];
-  const texts: ReportText[] = [
+  const texts: ErrorReportSection[] = [
     ['Message', message],
     ['Reasons', reasons.join('\n')],
-    ...failed.slice(0, JOBS_SHOWN).map(({ id, tool, toolVersion, outcome }): ReportText => {
+    ...failed.slice(0, JOBS_SHOWN).map(({ id, tool, toolVersion, outcome }): ErrorReportSection => {
       const lines = [outcome?.message, outcome?.commandLine, outcome?.stderr].filter((text) => text);
       return [
         `Job ${id}: ${tool}, version ${toolVersion}`,
@@ -38,6 +38,6 @@ export function invocationReport(
   ];
   return {
     subject: `Galaxy: error report for the workflow ${definition.name.slice(0, 200)} from ${owner?.username}`,
-    text: reportText(facts, texts),
+    text: formatErrorReport(facts, texts),
   };
 }

@@ -5,22 +5,29 @@
  * I/O.
  */
 import { hash } from 'node:crypto';
-import { draftOf } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { madeParts } from '../../data/collections/places.js';
-import { isUpload } from '../../data/datasets/job-state.js';
-import { VALUE_TYPE } from '../../data/datasets/value-content.js';
-import { operationOf } from '../../jobs/collection-ops/operations.js';
-import type { Connected } from './next.js';
-import { type Invocation, innerId, jobId, jobsOf, jobsWithin, withInner } from './progress.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { iterateJobProducedParts } from '../../data/collections/traversal.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
+import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
+import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
+import {
+  deriveStepJobId,
+  deriveSubInvocationId,
+  flattenInvocations,
+  getAllInvocationJobs,
+  getStepJobsIfAllSubmitted,
+  type Invocation,
+} from './progress.js';
+import type { ConnectedInputs } from './step-readiness.js';
 import { StepFailure } from './when.js';
 
 export interface PlannedStep {
   step: number;
-  connected: Connected;
+  connected: ConnectedInputs;
   /** Names of the output datasets of the step's first job. */
   outputs: readonly string[];
   /** All data that distinguishes this plan from another plan for the same step. */
@@ -31,15 +38,16 @@ export interface PlannedStep {
  * Chooses the id from which a step's job ids are derived: the invocation's id, or a hash of the plan if the step is
  * forked.
  */
-export function chooseBase(
+export function chooseJobIdBase(
   invocation: Invocation,
   { step, connected, outputs, plan }: PlannedStep,
   { hasMoved, takesValue }: { hasMoved: boolean; takesValue: (path: string) => boolean },
 ): string {
   const { view, record, definition } = invocation;
-  const fork = () => derivedId(record.id, `fork/${hash('sha256', JSON.stringify(plan))}`);
-  const first = jobId(record.id, step, 0);
-  const isBegun = record.steps[step] !== undefined || outputs.some((one) => view.get('dataset', derivedId(first, one)));
+  const fork = () => deriveEntityId(record.id, `fork/${hash('sha256', JSON.stringify(plan))}`);
+  const first = deriveStepJobId(record.id, step, 0);
+  const isBegun =
+    record.steps[step] !== undefined || outputs.some((one) => view.get('dataset', deriveEntityId(first, one)));
   if (record.forks?.[step]) return fork();
   const forked = relatedRecords(invocation).filter(({ forks }) => forks);
   // Complete a partly submitted step with the same ids, unless the data that it was planned with may have changed.
@@ -57,7 +65,7 @@ export function chooseBase(
 
 /** Returns the records of the invocation, its subworkflow invocations and its parent invocations. */
 function relatedRecords(invocation: Invocation): InvocationRecord[] {
-  const records = withInner(invocation).map(({ record }) => record);
+  const records = flattenInvocations(invocation).map(({ record }) => record);
   for (let { parent } = invocation.record; parent !== undefined; ) {
     const outer = invocation.view.get('invocation', parent.invocation);
     if (outer) records.push(outer);
@@ -70,7 +78,12 @@ function relatedRecords(invocation: Invocation): InvocationRecord[] {
 function hasReplacedStep(view: AccountView, { id, steps, forks = {} }: InvocationRecord): boolean {
   return Object.keys(forks)
     .map(Number)
-    .some((step) => steps[step] ?? view.get('job', jobId(id, step, 0)) ?? view.get('invocation', innerId(id, step)));
+    .some(
+      (step) =>
+        steps[step] ??
+        view.get('job', deriveStepJobId(id, step, 0)) ??
+        view.get('invocation', deriveSubInvocationId(id, step)),
+    );
 }
 
 /**
@@ -81,32 +94,32 @@ function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boole
   if (input.kind === 'value') return false;
   const item = view.get(input.kind, input.id);
   if (item === undefined) return false;
-  return [...('elements' in item ? madeParts(view, item) : [item])].some((part) => {
+  return [...('elements' in item ? iterateJobProducedParts(view, item) : [item])].some((part) => {
     const job = view.get('job', part.job ?? '');
-    if (job === undefined || isUpload(job)) return false;
-    if (isRead || operationOf(job.tool)) return true;
-    return 'elements' in part ? part.discovered === true : part.extension === VALUE_TYPE;
+    if (job === undefined || isUploadJob(job)) return false;
+    if (isRead || findCollectionOperation(job.tool)) return true;
+    return 'elements' in part ? part.discovered === true : part.extension === JSON_VALUE_DATATYPE;
   });
 }
 
 /** Returns the forked steps that were partly submitted when another home node, unaware of them, finished scheduling. */
-export function unfinishedForks({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
+export function findUnfinishedForkedSteps({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
   if (record.ended?.state !== 'scheduled') return [];
   return Object.entries(record.forks ?? {}).flatMap(([step, { jobs }]) =>
-    jobs !== undefined && jobsOf({ view, record }, Number(step)) === undefined ? [Number(step)] : [],
+    jobs !== undefined && getStepJobsIfAllSubmitted({ view, record }, Number(step)) === undefined ? [Number(step)] : [],
   );
 }
 
 function contestedJobs(invocation: Invocation): string[] {
   const contested = invocation.view.jobsWithRivals?.();
-  return contested?.size ? jobsWithin(invocation).filter((job) => contested.has(job)) : [];
+  return contested?.size ? getAllInvocationJobs(invocation).filter((job) => contested.has(job)) : [];
 }
 
 /**
  * Fails a step whose input lists have different elements after two home nodes ran an earlier step. Lists are paired by
  * position, so samples could be mismatched.
  */
-export function refuseMixedLists(invocation: Invocation, step: number, connected: Connected): void {
+export function rejectMismatchedLists(invocation: Invocation, step: number, connected: ConnectedInputs): void {
   const { view } = invocation;
   if (!contestedJobs(invocation).some((job) => view.get('job', job)?.outputCollections)) return;
   const seen = new Map<string, string>();
@@ -125,8 +138,8 @@ export function refuseMixedLists(invocation: Invocation, step: number, connected
   }
 }
 
-export function progressDraft(id: string, step: number, base: string, progress: StepProgress): Draft {
+export function buildStepProgressDraft(id: string, step: number, base: string, progress: StepProgress): DraftEntry {
   return base === id
-    ? draftOf('invocation.advanced', { id, steps: { [step]: progress } })
-    : draftOf('invocation.forked', { id, steps: { [step]: { ...progress, base } } });
+    ? createDraftEntry('invocation.advanced', { id, steps: { [step]: progress } })
+    : createDraftEntry('invocation.forked', { id, steps: { [step]: { ...progress, base } } });
 }

@@ -3,27 +3,31 @@
  * invocation, so imported jobs and collections get those ids. Every invocation is imported as finished, so nothing is
  * run again. No side effects except allocating ids.
  */
-import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft } from '../../../protocol/account/entry.js';
+import { createDraftEntry, type EntryPayload } from '../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import type { RunAttributes } from '../../data/model-store/attributes.js';
-import { type Into, itemDrafts, timeOf } from '../../data/model-store/import.js';
-import { badArchive, type ReadStore } from '../../data/model-store/read.js';
+import type { WorkflowRunAttributes } from '../../data/model-store/attributes.js';
+import {
+  buildItemImportDrafts,
+  type ModelStoreImportTarget,
+  parseTimeOrDefault,
+} from '../../data/model-store/import.js';
+import { createBadArchiveError, type ParsedModelStore } from '../../data/model-store/read.js';
 import type { WorkflowDefinition } from '../definition.js';
-import { readWorkflow, workflowBudget } from '../read.js';
-import { implicitId, innerId, jobId } from './progress.js';
+import { createWorkflowSizeBudget, readWorkflow } from '../read.js';
+import { deriveImplicitCollectionId, deriveStepJobId, deriveSubInvocationId } from './progress.js';
 
 /** A stored workflow version, with the drafts that create it if it does not exist yet. */
-export interface KeptWorkflow {
+export interface StoredWorkflowVersionRef {
   workflow: string;
   version: string;
-  drafts: Draft[];
+  drafts: DraftEntry[];
 }
 
 interface Run {
   id: string;
-  attributes: RunAttributes;
-  stored: Pick<KeptWorkflow, 'workflow' | 'version'>;
+  attributes: WorkflowRunAttributes;
+  stored: Pick<StoredWorkflowVersionRef, 'workflow' | 'version'>;
   steps: EntryPayload<'invocation.advanced'>['steps'];
   parent?: { invocation: string; step: number };
 }
@@ -32,12 +36,12 @@ interface Run {
  * Builds the log entries that import a model store's invocations, with their workflows, jobs and data.
  * @throws `histories/bad-archive`, and the errors of `readWorkflow`
  */
-export function runDrafts(
-  store: ReadStore,
-  target: Omit<Into, 'decided'>,
-  keep: (definition: WorkflowDefinition) => KeptWorkflow,
-): { drafts: Draft[]; invocations: string[] } {
-  if (store.invocations.length === 0) throw badArchive('it contains no workflow invocation');
+export function buildInvocationImportDrafts(
+  store: ParsedModelStore,
+  target: Omit<ModelStoreImportTarget, 'decided'>,
+  keep: (definition: WorkflowDefinition) => StoredWorkflowVersionRef,
+): { drafts: DraftEntry[]; invocations: string[] } {
+  if (store.invocations.length === 0) throw createBadArchiveError('it contains no workflow invocation');
   const decided = { jobs: new Map<string, string>(), collections: new Map<string, string>() };
   const jobs = new Set(store.jobs.map((one) => String(one.encoded_id)));
   const collections = new Set(store.collections.map((one) => String(one.encoded_id)));
@@ -51,35 +55,35 @@ export function runDrafts(
       const index = one.order_index;
       const step = definition.steps[index];
       if (step?.subworkflow && one.subworkflow_invocation) {
-        const inner = { id: innerId(id, index), attributes: one.subworkflow_invocation, stored };
+        const inner = { id: deriveSubInvocationId(id, index), attributes: one.subworkflow_invocation, stored };
         plan({ ...inner, parent: { invocation: id, step: index } }, step.subworkflow);
       }
       if (step?.type !== 'tool') continue;
       const over = one.implicit_collection_jobs;
       const jobKeys = over ? (implicit.get(String(over.encoded_id)) ?? []) : [one.job?.encoded_id];
       const known = jobKeys.map(String).filter((job) => jobs.has(job) && !decided.jobs.has(job));
-      for (const [number, job] of known.entries()) decided.jobs.set(job, jobId(id, index, number));
+      for (const [number, job] of known.entries()) decided.jobs.set(job, deriveStepJobId(id, index, number));
       if (!over) continue;
       const implicitOutputs = (one.output_collections ?? []).flatMap(
         ({ output_name: name, dataset_collection: list }) => {
           const key = String(list?.encoded_id);
           if (!collections.has(key) || decided.collections.has(key)) return [];
-          decided.collections.set(key, implicitId({ id }, index, name));
+          decided.collections.set(key, deriveImplicitCollectionId({ id }, index, name));
           return [name];
         },
       );
       steps[index] = { jobs: known.length, implicit: implicitOutputs };
     }
   };
-  const before: Draft[] = [];
-  const budget = workflowBudget();
-  const workflows = new Map<string, { definition: WorkflowDefinition; stored: KeptWorkflow }>();
+  const before: DraftEntry[] = [];
+  const budget = createWorkflowSizeBudget();
+  const workflows = new Map<string, { definition: WorkflowDefinition; stored: StoredWorkflowVersionRef }>();
   // Cache workflows by name, so that several invocations share one even if this import creates it.
   const workflowOf = (name: string) => {
     const known = workflows.get(name);
     if (known) return known;
     const text = store.workflows.get(`${name}.ga`) ?? store.workflows.get(`${name}.gxwf.yml`);
-    if (text === undefined) throw badArchive(`it does not contain the workflow "${name.slice(0, 100)}"`);
+    if (text === undefined) throw createBadArchiveError(`it does not contain the workflow "${name.slice(0, 100)}"`);
     const definition = readWorkflow(text, undefined, budget);
     const found = { definition, stored: keep(definition) };
     workflows.set(name, found);
@@ -92,7 +96,7 @@ export function runDrafts(
     plan({ id, attributes, stored }, definition);
     return id;
   });
-  const items = itemDrafts(store, { ...target, decided });
+  const items = buildItemImportDrafts(store, { ...target, decided });
   const drafts = runs.flatMap((run) => draftsOf(run, target, items.ids));
   // Invocation entries come last, so that a node with only part of the log never sees an invocation without its
   // results.
@@ -101,9 +105,9 @@ export function runDrafts(
 
 function draftsOf(
   { id, attributes, stored, steps, parent }: Run,
-  { history, now }: Pick<Into, 'history' | 'now'>,
-  ids: ReturnType<typeof itemDrafts>['ids'],
-): Draft[] {
+  { history, now }: Pick<ModelStoreImportTarget, 'history' | 'now'>,
+  ids: ReturnType<typeof buildItemImportDrafts>['ids'],
+): DraftEntry[] {
   const inputs: { [step: string]: InvocationInput } = {};
   const give = (index: number, kind: 'dataset' | 'collection', key: string | number | null | undefined) => {
     const found = ids[`${kind}s`].get(String(key));
@@ -122,18 +126,27 @@ function draftsOf(
   const reviews = (attributes.steps ?? []).flatMap(({ order_index: index, action }) =>
     typeof action === 'boolean' ? [[String(index), action]] : [],
   );
-  const createdAt = timeOf(attributes.create_time, now);
+  const createdAt = parseTimeOrDefault(attributes.create_time, now);
   const { workflow, version } = stored;
   return [
-    draftOf('invocation.created', {
-      ...{ id, createdAt, workflow, version, history, inputs },
+    createDraftEntry('invocation.created', {
+      id,
+      createdAt,
+      workflow,
+      version,
+      history,
+      inputs,
       ...(replacements.length > 0 ? { replacements: Object.fromEntries(replacements) } : {}),
       ...(parent ? { parent } : {}),
     }),
-    ...(Object.keys(steps).length > 0 ? [draftOf('invocation.advanced', { id, steps })] : []),
-    ...(reviews.length > 0 ? [draftOf('invocation.reviewed', { id, reviews: Object.fromEntries(reviews) })] : []),
-    draftOf('invocation.ended', {
-      ...{ id, state: endOf(attributes.state), endedAt: Math.max(createdAt, timeOf(attributes.update_time, now)) },
+    ...(Object.keys(steps).length > 0 ? [createDraftEntry('invocation.advanced', { id, steps })] : []),
+    ...(reviews.length > 0
+      ? [createDraftEntry('invocation.reviewed', { id, reviews: Object.fromEntries(reviews) })]
+      : []),
+    createDraftEntry('invocation.ended', {
+      id,
+      state: endOf(attributes.state),
+      endedAt: Math.max(createdAt, parseTimeOrDefault(attributes.update_time, now)),
     }),
   ];
 }

@@ -1,9 +1,9 @@
 /** Derives the constraints on a workflow input from the state of its step (workflows/input-state.ts). No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { WorkflowStep } from '../definition.js';
-import { isTrue, listedChoices } from '../input-state.js';
+import { isTrue, normalizeInputChoices } from '../input-state.js';
 
-export interface InputRules {
+export interface WorkflowInputConstraints {
   optional: boolean;
   /** The input's default value, if it has one. */
   default: JsonValue | undefined;
@@ -18,8 +18,8 @@ export interface InputRules {
   validators?: JsonValue[];
 }
 
-export function inputRules({ type, state }: Pick<WorkflowStep, 'type' | 'state'>): InputRules {
-  const allowed = listedChoices(state.restrictions).map(({ value }) => value);
+export function getInputConstraints({ type, state }: Pick<WorkflowStep, 'type' | 'state'>): WorkflowInputConstraints {
+  const allowed = normalizeInputChoices(state.restrictions).map(({ value }) => value);
   return {
     optional: isTrue(state.optional),
     default: state.default ?? undefined,

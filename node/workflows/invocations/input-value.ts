@@ -1,11 +1,11 @@
 /** Validates the values given for a workflow's input parameters, and converts them to their declared types. No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
-import { requestEffort } from '../../toolbox/parameters/scope.js';
+import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import { invocationErrors } from './errors.js';
-import type { InputRules } from './input-rules.js';
+import type { WorkflowInputConstraints } from './input-rules.js';
 
 /**
  * Supported validator types. Workflows are untrusted, so validators that evaluate code or read the node's tables are
@@ -19,18 +19,18 @@ type Scalar = string | number | boolean | null;
  * Validates the value of a workflow input parameter and converts it to the declared type.
  * @throws `invocations/cannot-run`, naming the input
  */
-export function checkedValue(value: JsonValue, rules: InputRules, name: string): JsonValue {
-  return valueChecker(rules, name)(value);
+export function validateWorkflowInputValue(value: JsonValue, rules: WorkflowInputConstraints, name: string): JsonValue {
+  return createInputValueValidator(rules, name)(value);
 }
 
 /** Creates a reusable validator for a workflow input parameter. `effort` limits the regex work of a whole request. */
-export function valueChecker(
-  rules: InputRules,
+export function createInputValueValidator(
+  rules: WorkflowInputConstraints,
   name: string,
-  effort = requestEffort(),
+  effort = createRequestStepBudget(),
 ): (value: JsonValue) => JsonValue {
   const invalid = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
-  checkPatterns(rules.validators ?? [], `The input ${name}`);
+  enforceRegexBudget(rules.validators ?? [], `The input ${name}`);
   const validators = (rules.validators ?? []).map((given) => {
     const set = Object.entries(isObject(given) ? given : {}).filter(([, one]) => typeof one !== 'object' && one !== '');
     const attributes = Object.fromEntries(set.map(([key, one]) => [key, String(one)]));
@@ -57,7 +57,7 @@ export function valueChecker(
   return check;
 }
 
-function typedValue(value: Scalar, rules: InputRules, invalid: (reason: string) => Error): Scalar {
+function typedValue(value: Scalar, rules: WorkflowInputConstraints, invalid: (reason: string) => Error): Scalar {
   const { restrictions } = rules;
   if (restrictions && !restrictions.includes(String(value))) {
     throw invalid(`is "${String(value).slice(0, 100)}", but must be one of: ${restrictions.join(', ').slice(0, 500)}`);

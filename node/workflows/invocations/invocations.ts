@@ -3,18 +3,18 @@
  * the service that creates, reads, imports, reviews and cancels invocations.
  */
 
-import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import { createDraftEntry, type EntryPayload } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { Into } from '../../data/model-store/import.js';
-import type { ReadStore } from '../../data/model-store/read.js';
-import { withDefaultAccess } from '../../data/sharing/restrictions.js';
+import type { ModelStoreImportTarget } from '../../data/model-store/import.js';
+import type { ParsedModelStore } from '../../data/model-store/read.js';
+import { applyDefaultAccess } from '../../data/sharing/restrictions.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
-import { type KeptWorkflow, runDrafts } from './import.js';
-import { type Invocation, invocationOf, withInner } from './progress.js';
+import { buildInvocationImportDrafts, type StoredWorkflowVersionRef } from './import.js';
+import { flattenInvocations, type Invocation, resolveInvocation } from './progress.js';
 
 export interface InvocationsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -52,7 +52,7 @@ export class Invocations {
   async create(
     account: string,
     given: readonly NewInvocation[],
-    before: readonly Draft[] = [],
+    before: readonly DraftEntry[] = [],
   ): Promise<InvocationRecord[]> {
     const { ids, clock, log } = this.deps;
     const created = given.map(
@@ -76,7 +76,7 @@ export class Invocations {
         ...(isTold ? { told: true } : {}),
       }),
     );
-    const drafts = created.map((one) => draftOf('invocation.created', one));
+    const drafts = created.map((one) => createDraftEntry('invocation.created', one));
     // The scheduler watches the account log, so it needs no separate notification.
     const { view } = await log.append(account, () => [...before, ...drafts]);
     return created.map(({ id }) => view.get('invocation', id) as InvocationRecord);
@@ -90,21 +90,23 @@ export class Invocations {
   async importStore(
     account: string,
     history: string,
-    store: ReadStore,
+    store: ParsedModelStore,
     {
       keep,
       ...options
-    }: Pick<Into, 'node' | 'discarded'> & {
-      keep(view: AccountView, definition: WorkflowDefinition): KeptWorkflow;
+    }: Pick<ModelStoreImportTarget, 'node' | 'discarded'> & {
+      keep(view: AccountView, definition: WorkflowDefinition): StoredWorkflowVersionRef;
     },
   ): Promise<InvocationRecord[]> {
     const { ids, clock, log } = this.deps;
     let imported: string[] = [];
     const { view } = await log.append(account, (before) => {
       const target = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
-      const planned = runDrafts(store, { ...options, ...target }, (definition) => keep(before, definition));
+      const planned = buildInvocationImportDrafts(store, { ...options, ...target }, (definition) =>
+        keep(before, definition),
+      );
       imported = planned.invocations;
-      return planned.drafts.map((draft) => withDefaultAccess(draft, before.get('history', history)?.newAccess));
+      return planned.drafts.map((draft) => applyDefaultAccess(draft, before.get('history', history)?.newAccess));
     });
     return imported.flatMap((id) => view.get('invocation', id) ?? []);
   }
@@ -115,7 +117,7 @@ export class Invocations {
    */
   get(view: AccountView, id: string): Invocation {
     const record = view.get('invocation', id);
-    const found = record && invocationOf(view, record, this.deps.definition);
+    const found = record && resolveInvocation(view, record, this.deps.definition);
     if (found === undefined) throw invocationErrors('not-found', { what: 'invocation', id });
     return found;
   }
@@ -150,7 +152,7 @@ export class Invocations {
       const invocation = this.get(before, id);
       if (invocation.record.ended?.state === 'cancelled') return [];
       const ended = { state: 'cancelled', endedAt: clock.now(), messages: [{ reason: 'user_request' }] };
-      return withInner(invocation).map(({ record }) => ({
+      return flattenInvocations(invocation).map(({ record }) => ({
         type: 'invocation.ended',
         payload: { id: record.id, ...ended },
       }));

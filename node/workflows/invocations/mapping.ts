@@ -4,24 +4,24 @@
  */
 
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import { JOBS_MAX, type Places, placesOf } from '../../toolbox/parameters/map-over.js';
+import { type ElementsAtDepth, getElementsAtDepth, JOBS_PER_REQUEST_MAX } from '../../toolbox/parameters/map-over.js';
 import type { MapOver, ToolCollection, ToolContext, ToolElement } from '../../toolbox/tool.js';
 import { invocationErrors } from './errors.js';
-import type { Connected } from './next.js';
-import { levelsAround } from './parts.js';
-import { connectionsOf, type Invocation } from './progress.js';
+import { getStepConnections, type Invocation } from './progress.js';
+import type { ConnectedInputs } from './step-readiness.js';
+import { getSubworkflowRunLevels } from './subcollections.js';
 
 /** An input of one job. It has an identifier if it is an element of a mapped collection. */
-export type SliceInput = InvocationInput & { identifier?: string };
+export type MappedJobInput = InvocationInput & { identifier?: string };
 
-export interface Slice {
-  inputs: Map<string, SliceInput[]>;
+export interface MappedJobSlice {
+  inputs: Map<string, MappedJobInput[]>;
   /** True if the condition of an enclosing subworkflow is false for this element. */
   isSkipped: boolean;
 }
 
-export interface Mapping {
-  slices: Slice[];
+export interface StepMapping {
+  slices: MappedJobSlice[];
   /** Shape of the mapped outputs. Undefined if the step is not mapped, in which case it has a single slice. */
   mapOver?: MapOver;
   /** The collection whose outer levels give the outputs their shape. */
@@ -34,9 +34,9 @@ export interface Mapping {
  * Returns the number of outer collection levels to map over. The first `runLevels` levels separate the runs of a
  * subworkflow.
  */
-export type MappedLevels = (path: string, collectionType: string, runLevels: number) => number;
+export type MappedLevelCounter = (path: string, collectionType: string, runLevels: number) => number;
 
-interface Axis extends Places {
+interface Axis extends ElementsAtDepth {
   collection: ToolCollection;
   levels: number;
   runLevels: number;
@@ -46,16 +46,16 @@ interface Axis extends Places {
  * Splits a step's inputs into one slice for each element of the collections that it is mapped over.
  * @throws `invocations/cannot-run` if the collections do not match
  */
-export function mappingOf(
+export function mapStepOverCollections(
   invocation: Invocation,
   step: number,
-  connected: Connected,
+  connected: ConnectedInputs,
   context: ToolContext,
-  mappedLevels: MappedLevels,
-): Mapping {
+  mappedLevels: MappedLevelCounter,
+): StepMapping {
   const { runs, skipped = false } = invocation.record;
-  const runLevelsByStep = levelsAround(invocation);
-  const sources = connectionsOf(invocation.definition, step);
+  const runLevelsByStep = getSubworkflowRunLevels(invocation);
+  const sources = getStepConnections(invocation.definition, step);
   // Galaxy takes the identifiers from the input whose name sorts first.
   const axes = [...connected.keys()].sort().flatMap((path) =>
     (connected.get(path) ?? []).flatMap((input, position) => {
@@ -71,15 +71,15 @@ export function mappingOf(
   const deepest = Math.max(...axes.map(({ levels }) => levels));
   const main = axes.find(({ levels }) => levels === deepest) ?? ofRuns;
   if (main === undefined) return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0 };
-  if (main.places.length > JOBS_MAX) {
-    const reason = `a step can start at most ${JOBS_MAX} jobs, but ${describeCollection(main)} would need more`;
+  if (main.places.length > JOBS_PER_REQUEST_MAX) {
+    const reason = `a step can start at most ${JOBS_PER_REQUEST_MAX} jobs, but ${describeCollection(main)} would need more`;
     throw invocationErrors('cannot-run', { reason });
   }
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
   const matched = axes.map((axis) => ({ ...axis, numbers: match(main, axis) }));
   const runNumbers = ofRuns && runs?.skipped?.includes(true) && !skipped ? match(main, ofRuns) : [];
-  const slices = main.places.map((_, number): Slice => {
-    const inputs: Slice['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
+  const slices = main.places.map((_, number): MappedJobSlice => {
+    const inputs: MappedJobSlice['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
     for (const { path, position, places, numbers } of matched) {
       const place = places[numbers[number] as number];
       if (place) inputs.get(path)?.splice(position, 1, inputOf(place.element));
@@ -96,7 +96,7 @@ export function mappingOf(
 }
 
 function axisOf(collection: ToolCollection, levels: number, runLevels: number): Axis {
-  return { collection, levels, runLevels, ...placesOf(collection, levels) };
+  return { collection, levels, runLevels, ...getElementsAtDepth(collection, levels) };
 }
 
 /**
@@ -105,8 +105,8 @@ function axisOf(collection: ToolCollection, levels: number, runLevels: number): 
  */
 function match(main: Axis, other: Axis): number[] {
   const isComparable = other.levels === main.levels || other.levels === other.runLevels;
-  const outer = other.levels === main.levels ? main : placesOf(main.collection, other.levels);
-  const positions = ({ places }: Places) => places.map((place) => place.positions.join());
+  const outer = other.levels === main.levels ? main : getElementsAtDepth(main.collection, other.levels);
+  const positions = ({ places }: ElementsAtDepth) => places.map((place) => place.positions.join());
   if (!isComparable || positions(outer).join(';') !== positions(other).join(';')) {
     const reason = `${describeCollection(other)} cannot be matched element by element with ${describeCollection(main)}`;
     throw invocationErrors('cannot-run', { reason });
@@ -119,7 +119,7 @@ function describeCollection({ collection, places, shape }: Axis): string {
   return `collection ${collection.hid} ("${collection.name.slice(0, 100)}", a ${shape.collectionType} with ${places.length} ${places.length === 1 ? 'element' : 'elements'})`;
 }
 
-function inputOf(element: ToolElement): SliceInput {
+function inputOf(element: ToolElement): MappedJobInput {
   const { identifier } = element;
   if ('dataset' in element) return { kind: 'dataset', id: element.dataset.record.id, identifier };
   return { kind: 'collection', id: element.id, identifier };

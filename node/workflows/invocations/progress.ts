@@ -6,11 +6,11 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
-import { innerOutputs } from '../check.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { getSubworkflowOutputs } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
-import { outputName } from '../former-steps.js';
-import { inputRules } from './input-rules.js';
+import { getCurrentStepOutputName } from '../former-steps.js';
+import { getInputConstraints } from './input-rules.js';
 
 /** An invocation's record, with its workflow definition and its owner's account view. */
 export interface Invocation {
@@ -19,7 +19,7 @@ export interface Invocation {
   definition: WorkflowDefinition;
 }
 
-export type StepOutput =
+export type StepOutputStatus =
   /** The output is a value, or a dataset or collection that exists even if its job has not finished. */
   | { is: 'known'; value: InvocationInput }
   /** The output's step has no jobs yet. */
@@ -30,21 +30,21 @@ export type StepOutput =
 const NULL_INPUT: InvocationInput = { kind: 'value', value: null };
 
 /** Sentinel for an omitted optional input, compared by identity. Unlike null, it leaves a parameter at its default. */
-export const UNSET: InvocationInput = { kind: 'value', value: null };
+export const OMITTED_INPUT: InvocationInput = { kind: 'value', value: null };
 
 /** The value of an input step: the given one, or else its default. */
-export function inputOf(step: WorkflowStep, given: InvocationInput | undefined): InvocationInput {
-  const { default: value = null, optional } = inputRules(step);
+export function resolveInputStepValue(step: WorkflowStep, given: InvocationInput | undefined): InvocationInput {
+  const { default: value = null, optional } = getInputConstraints(step);
   const isNull = given?.kind === 'value' && given.value === null;
-  if (given !== undefined && given !== UNSET && (optional || !isNull)) return given;
-  return value === null ? UNSET : { kind: 'value', value };
+  if (given !== undefined && given !== OMITTED_INPUT && (optional || !isNull)) return given;
+  return value === null ? OMITTED_INPUT : { kind: 'value', value };
 }
 
-export function stepId(invocation: string, step: number): string {
-  return derivedId(invocation, `step/${step}`);
+export function deriveInvocationStepId(invocation: string, step: number): string {
+  return deriveEntityId(invocation, `step/${step}`);
 }
 
-export function progressOf(record: InvocationRecord, step: number): StepProgress | undefined {
+export function getStepProgress(record: InvocationRecord, step: number): StepProgress | undefined {
   return record.forks?.[step] ?? record.steps[step];
 }
 
@@ -55,28 +55,36 @@ function baseOf({ id, forks }: Pick<InvocationRecord, 'id' | 'forks'>, step: num
   return forks?.[step]?.base ?? id;
 }
 
-export function jobId(invocation: string, step: number, number: number): string {
-  return derivedId(invocation, `step/${step}/job/${number}`);
+export function deriveStepJobId(invocation: string, step: number, number: number): string {
+  return deriveEntityId(invocation, `step/${step}/job/${number}`);
 }
 
 /** Derives the id of a subworkflow step's invocation. */
-export function innerId(invocation: string, step: number): string {
-  return derivedId(invocation, `step/${step}/invocation`);
+export function deriveSubInvocationId(invocation: string, step: number): string {
+  return deriveEntityId(invocation, `step/${step}/invocation`);
 }
 
 /** Returns the job ids of a tool step in order, or undefined until all its jobs are in the log. */
-export function jobsOf({ view, record }: Pick<Invocation, 'view' | 'record'>, step: number): string[] | undefined {
+export function getStepJobsIfAllSubmitted(
+  { view, record }: Pick<Invocation, 'view' | 'record'>,
+  step: number,
+): string[] | undefined {
   const jobs = jobIds(record, step);
   return jobs.every((job) => view.get('job', job) !== undefined) ? jobs : undefined;
 }
 
 function jobIds(record: InvocationRecord, step: number): string[] {
-  const progress = progressOf(record, step);
-  return Array.from({ length: progress?.jobs ?? 1 }, (_, number) => jobId(baseOf(record, step), step, number));
+  const progress = getStepProgress(record, step);
+  return Array.from({ length: progress?.jobs ?? 1 }, (_, number) =>
+    deriveStepJobId(baseOf(record, step), step, number),
+  );
 }
 
-export function innerOf({ view, record, definition }: Invocation, step: number): Invocation | undefined {
-  const inner = view.get('invocation', innerId(baseOf(record, step), step));
+export function getSubworkflowInvocation(
+  { view, record, definition }: Invocation,
+  step: number,
+): Invocation | undefined {
+  const inner = view.get('invocation', deriveSubInvocationId(baseOf(record, step), step));
   const workflow = definition.steps[step]?.subworkflow;
   return inner && workflow && { view, record: inner, definition: workflow };
 }
@@ -85,7 +93,7 @@ export function innerOf({ view, record, definition }: Invocation, step: number):
  * Pairs an invocation record with its workflow definition. A subworkflow's definition comes from its step in the
  * parent.
  */
-export function invocationOf(
+export function resolveInvocation(
   view: AccountView,
   record: InvocationRecord,
   definition: (view: AccountView, version: string) => WorkflowDefinition,
@@ -93,12 +101,12 @@ export function invocationOf(
   const { parent } = record;
   if (parent === undefined) return { view, record, definition: definition(view, record.version) };
   const outer = view.get('invocation', parent.invocation);
-  const enclosing = outer && invocationOf(view, outer, definition);
+  const enclosing = outer && resolveInvocation(view, outer, definition);
   const inner = enclosing?.definition.steps[parent.step]?.subworkflow;
   return inner && { view, record, definition: inner };
 }
 
-export function outputOf(invocation: Invocation, step: number, output: string): StepOutput {
+export function resolveStepOutput(invocation: Invocation, step: number, output: string): StepOutputStatus {
   const { record, definition } = invocation;
   const found = definition.steps[step];
   switch (found?.type) {
@@ -107,22 +115,25 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
     case 'data_input':
     case 'data_collection_input':
     case 'parameter_input':
-      return { is: 'known', value: inputOf(found, record.inputs[step]) };
+      return { is: 'known', value: resolveInputStepValue(found, record.inputs[step]) };
     case 'pause': {
       const [from] = found.connections;
       if (record.reviews[step] !== true) return { is: 'open' };
-      return from ? outputOf(invocation, from.from.step, from.from.output) : { is: 'known', value: NULL_INPUT };
+      return from
+        ? resolveStepOutput(invocation, from.from.step, from.from.output)
+        : { is: 'known', value: NULL_INPUT };
     }
     case 'subworkflow': {
-      const inner = innerOf(invocation, step);
+      const inner = getSubworkflowInvocation(invocation, step);
       if (inner === undefined) return { is: 'open' };
-      const from = innerOutputs(inner.definition).get(output);
-      return from ? outputOf(inner, from.step, from.output) : { is: 'missing' };
+      const from = getSubworkflowOutputs(inner.definition).get(output);
+      return from ? resolveStepOutput(inner, from.step, from.output) : { is: 'missing' };
     }
     case 'tool': {
-      const produced = outputsOf(invocation, step);
+      const produced = getToolStepOutputs(invocation, step);
       if (produced === undefined) return { is: 'open' };
-      const value = produced.get(output) ?? [...produced].find(([name]) => outputName(found, name) === output)?.[1];
+      const value =
+        produced.get(output) ?? [...produced].find(([name]) => getCurrentStepOutputName(found, name) === output)?.[1];
       if (value) return { is: 'known', value };
       // A skipped job's output filters may have seen incomplete parameters, so treat a missing output as null.
       const isSkipped = (id: string) => invocation.view.get('job', id)?.outcome?.state === 'skipped';
@@ -137,28 +148,32 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
  * Returns a tool step's outputs by name; for a mapped step, its implicit collections. Undefined until the step is
  * submitted.
  */
-export function outputsOf(
+export function getToolStepOutputs(
   { view, record }: Pick<Invocation, 'view' | 'record'>,
   step: number,
 ): Map<string, InvocationInput> | undefined {
-  const job = view.get('job', jobId(baseOf(record, step), step, 0));
-  const hasNoJobs = progressOf(record, step)?.jobs === 0;
+  const job = view.get('job', deriveStepJobId(baseOf(record, step), step, 0));
+  const hasNoJobs = getStepProgress(record, step)?.jobs === 0;
   if (job === undefined && !hasNoJobs) return undefined;
   const produced = new Map<string, InvocationInput>();
   for (const [name, id] of Object.entries(job?.outputs ?? {})) produced.set(name, { kind: 'dataset', id });
   for (const [name, id] of Object.entries(job?.outputCollections ?? {})) produced.set(name, { kind: 'collection', id });
-  for (const name of progressOf(record, step)?.implicit ?? [])
-    produced.set(name, { kind: 'collection', id: implicitId(record, step, name) });
+  for (const name of getStepProgress(record, step)?.implicit ?? [])
+    produced.set(name, { kind: 'collection', id: deriveImplicitCollectionId(record, step, name) });
   return produced;
 }
 
 /** Derives the id of the implicit collection that gathers one output from all jobs of a mapped step. */
-export function implicitId(record: Pick<InvocationRecord, 'id' | 'forks'>, step: number, output: string): string {
-  return derivedId(jobId(baseOf(record, step), step, 0), `implicit/${output}`);
+export function deriveImplicitCollectionId(
+  record: Pick<InvocationRecord, 'id' | 'forks'>,
+  step: number,
+  output: string,
+): string {
+  return deriveEntityId(deriveStepJobId(baseOf(record, step), step, 0), `implicit/${output}`);
 }
 
 /** Groups the sources of a step's connections by parameter path, preserving their order. */
-export function connectionsOf(
+export function getStepConnections(
   definition: WorkflowDefinition,
   step: number,
 ): Map<string, { step: number; output: string }[]> {
@@ -175,7 +190,7 @@ export function connectionsOf(
  * Returns the values for `${name}` in post-job actions: labelled input parameters, overridden by the request's
  * replacements.
  */
-export function replacementsOf({
+export function getPlaceholderReplacements({
   record,
   definition,
 }: Pick<Invocation, 'record' | 'definition'>): Record<string, string> {
@@ -183,44 +198,46 @@ export function replacementsOf({
   for (const [index, step] of definition.steps.entries()) {
     if (step.type !== 'parameter_input' || !step.label) continue;
     const given = record.inputs[index];
-    const value = given?.kind === 'value' ? given.value : inputRules(step).default;
+    const value = given?.kind === 'value' ? given.value : getInputConstraints(step).default;
     if (value !== undefined && value !== null)
       values[step.label] = typeof value === 'string' ? value : JSON.stringify(value);
   }
   return { ...values, ...record.replacements };
 }
 
-export type Message = JsonObject & { reason: string };
+export type InvocationMessage = JsonObject & { reason: string };
 
 /** Returns an invocation followed by all its subworkflow invocations. */
-export function withInner(invocation: Invocation): Invocation[] {
+export function flattenInvocations(invocation: Invocation): Invocation[] {
   const inner = invocation.definition.steps.flatMap(({ type }, step) => {
-    const found = type === 'subworkflow' ? innerOf(invocation, step) : undefined;
-    return found ? withInner(found) : [];
+    const found = type === 'subworkflow' ? getSubworkflowInvocation(invocation, step) : undefined;
+    return found ? flattenInvocations(found) : [];
   });
   return [invocation, ...inner];
 }
 
 /** Returns the ids of a step's existing jobs, even if the step is only partly submitted. */
-export function jobsIn({ view, record, definition }: Invocation, step: number): string[] {
+export function getExistingStepJobs({ view, record, definition }: Invocation, step: number): string[] {
   if (definition.steps[step]?.type !== 'tool') return [];
   return jobIds(record, step).filter((job) => view.get('job', job) !== undefined);
 }
 
 /** Returns the ids of all jobs of an invocation, including those of its subworkflows. */
-export function jobsWithin(invocation: Invocation): string[] {
-  return withInner(invocation).flatMap((one) => one.definition.steps.flatMap((_, step) => jobsIn(one, step)));
+export function getAllInvocationJobs(invocation: Invocation): string[] {
+  return flattenInvocations(invocation).flatMap((one) =>
+    one.definition.steps.flatMap((_, step) => getExistingStepJobs(one, step)),
+  );
 }
 
 /**
  * Returns the ids of an invocation's unfinished, uncancelled jobs. For a forked step, this includes the first home
  * node's jobs.
  */
-export function openJobs(invocation: Invocation): string[] {
+export function getUnfinishedInvocationJobs(invocation: Invocation): string[] {
   const { forks, ...unforked } = invocation.record;
   const jobs = invocation.definition.steps.flatMap((_, step) => [
-    ...jobsIn(invocation, step),
-    ...(forks?.[step] ? jobsIn({ ...invocation, record: unforked }, step) : []),
+    ...getExistingStepJobs(invocation, step),
+    ...(forks?.[step] ? getExistingStepJobs({ ...invocation, record: unforked }, step) : []),
   ]);
   return jobs.filter((id) => {
     const job = invocation.view.get('job', id);

@@ -4,10 +4,10 @@
  */
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { isInput } from '../check.js';
+import { isInputStepType } from '../check.js';
 import type { WorkflowStep } from '../definition.js';
-import { versionsOf } from '../versions.js';
-import { type Invocation, jobsIn, outputOf } from './progress.js';
+import { listWorkflowVersions } from '../versions.js';
+import { getExistingStepJobs, type Invocation, resolveStepOutput } from './progress.js';
 
 type Kind = 'input' | 'output' | 'step';
 
@@ -27,7 +27,7 @@ workflow_display()
 \`\`\`
 `;
 
-export function reportOf(invocation: Invocation): string {
+export function buildInvocationReport(invocation: Invocation): string {
   const { view, record, definition } = invocation;
   const { report, rest } = definition;
   const stored = view.get('workflow', record.workflow);
@@ -37,7 +37,7 @@ export function reportOf(invocation: Invocation): string {
       ? rest.report.title
       : `Workflow Execution Report: ${workflow}`;
   // Pass the version number if it is not the latest, or the client would show steps that were not run.
-  const older = stored ? versionsOf(view, stored.id).slice(0, -1) : [];
+  const older = stored ? listWorkflowVersions(view, stored.id).slice(0, -1) : [];
   const version = older.findIndex(({ id }) => id === record.version);
   const markdown = report?.trim() ? report : `# ${title}\n\n${DEFAULT_REPORT}`;
   // The patterns make the closing bracket optional. Otherwise each unclosed bracket would scan the rest of the text.
@@ -61,13 +61,13 @@ export function reportOf(invocation: Invocation): string {
  * Converts an invocation report to the text of a page. A page's readers cannot access the invocation, so the first
  * lists of inputs and outputs are expanded to the individual items.
  */
-export function reportPage(invocation: Invocation): string {
+export function buildReportPageText(invocation: Invocation): string {
   const section = (kind: 'input' | 'output') =>
     invocation.definition.steps
       .flatMap((step, index) => {
-        const inputs = isInput(step.type) ? [{ output: 'output', label: step.label }] : [];
+        const inputs = isInputStepType(step.type) ? [{ output: 'output', label: step.label }] : [];
         return (kind === 'input' ? inputs : step.outputs).flatMap(({ output, label }) => {
-          const resolved = outputOf(invocation, index, output);
+          const resolved = resolveStepOutput(invocation, index, output);
           if (!label || resolved.is !== 'known') return [];
           if (resolved.value.kind === 'value') return `#### ${label}\n\n    ${JSON.stringify(resolved.value.value)}\n`;
           const item = resolved.value.kind === 'dataset' ? 'history_dataset' : 'history_dataset_collection';
@@ -75,7 +75,7 @@ export function reportPage(invocation: Invocation): string {
         });
       })
       .join('\n');
-  return reportOf(invocation)
+  return buildInvocationReport(invocation)
     .replace(/```galaxy\s+invocation_inputs\(invocation_id=\w+\)\s*```/, () => section('input'))
     .replace(/```galaxy\s+invocation_outputs\(invocation_id=\w+\)\s*```/, () => section('output'));
 }
@@ -109,7 +109,7 @@ function idOf(invocation: Invocation, kind: Kind, label: string): string | undef
   if (kind === 'step') {
     // The client shows only one job, so use the first job of a mapped step.
     const step = invocation.definition.steps.findIndex((one) => one.label === label);
-    const [job] = step < 0 ? [] : jobsIn(invocation, step);
+    const [job] = step < 0 ? [] : getExistingStepJobs(invocation, step);
     return job && `job_id=${job}`;
   }
   const item = labelled(invocation, kind, label);
@@ -121,7 +121,7 @@ function labelled(invocation: Invocation, kind: 'input' | 'output', label: strin
   for (const [index, step] of invocation.definition.steps.entries()) {
     const output = kind === 'input' ? inputLabelled(step, label) : outputLabelled(step, label);
     if (output === undefined) continue;
-    const resolved = outputOf(invocation, index, output);
+    const resolved = resolveStepOutput(invocation, index, output);
     if (resolved.is === 'known') return resolved.value;
   }
   return undefined;

@@ -4,14 +4,14 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
-import { requestEffort } from '../../toolbox/parameters/scope.js';
-import { isInput } from '../check.js';
+import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
+import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
+import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { isDataDefault } from '../step-defaults.js';
 import { invocationErrors } from './errors.js';
-import { inputRules } from './input-rules.js';
-import { valueChecker } from './input-value.js';
+import { getInputConstraints } from './input-rules.js';
+import { createInputValueValidator } from './input-value.js';
 
 export interface InvocationRequest {
   /** The workflow's inputs, keyed as `inputsBy` specifies; undefined if the request has none. */
@@ -37,21 +37,23 @@ const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
  * Validates an invocation request and expands it into one run for each batch value.
  * @throws `invocations/cannot-run`
  */
-export function requestedRuns(definition: WorkflowDefinition, request: InvocationRequest): RequestedRun[] {
+export function expandInvocationRequest(definition: WorkflowDefinition, request: InvocationRequest): RequestedRun[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
   const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
-  checkPatterns(
-    definition.steps.map((step) => inputRules(step).validators ?? []),
+  enforceRegexBudget(
+    definition.steps.map((step) => getInputConstraints(step).validators ?? []),
     'The workflow',
   );
-  const effort = requestEffort();
+  const effort = createRequestStepBudget();
   const checkers = definition.steps.map((step, index) =>
-    step.type === 'parameter_input' ? valueChecker(inputRules(step), nameOf(index, step), effort) : undefined,
+    step.type === 'parameter_input'
+      ? createInputValueValidator(getInputConstraints(step), nameOf(index, step), effort)
+      : undefined,
   );
   return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: params, chosen }) => {
     const inputs = inputsByStep(definition, given, request.inputsBy || DEFAULT_INPUTS_BY);
     for (const [index, step] of definition.steps.entries()) {
-      if (!isInput(step.type)) continue;
+      if (!isInputStepType(step.type)) continue;
       // The run form sends a workflow's inputs as parameters of their input steps.
       const own = params[index];
       if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
@@ -59,7 +61,7 @@ export function requestedRuns(definition: WorkflowDefinition, request: Invocatio
       const value = inputs[index];
       const check = checkers[index];
       if (value === undefined || value === null) {
-        const { optional, default: fallback } = inputRules(step);
+        const { optional, default: fallback } = getInputConstraints(step);
         if (fallback === undefined && !optional) {
           throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
         }
@@ -84,14 +86,14 @@ function inputsByStep({ steps }: WorkflowDefinition, given: JsonObject, by: stri
   for (const [index, step] of steps.entries()) {
     for (const scheme of schemes) {
       const key = keyOf(step, index, scheme);
-      if (!isInput(step.type) || key === undefined || !Object.hasOwn(given, key)) continue;
+      if (!isInputStepType(step.type) || key === undefined || !Object.hasOwn(given, key)) continue;
       known.add(key);
       inputs[index] = given[key] as JsonValue;
     }
   }
   const unknown = Object.keys(given).find((key) => !known.has(key));
   if (unknown !== undefined) {
-    const labels = steps.flatMap((step, index) => (isInput(step.type) ? [nameOf(index, step)] : []));
+    const labels = steps.flatMap((step, index) => (isInputStepType(step.type) ? [nameOf(index, step)] : []));
     const possible = labels.length > 0 ? `its inputs are ${labels.join(', ').slice(0, 500)}` : 'it has no inputs';
     throw cannotRun(
       `a value was given for "${unknown.slice(0, 100)}", which is not an input of the workflow; ${possible}`,

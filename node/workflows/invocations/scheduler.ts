@@ -6,34 +6,39 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { isUnderWay, isUntidy } from '../../../protocol/account/kinds/invocation.js';
-import { describeNeed, type Need } from '../../../protocol/account/needs.js';
+import { hasPendingCompletionActions, isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
+import { describeRunRequirement, type RunRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import type { JobService } from '../../jobs/job.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
-import { endNotice } from './end-notice.js';
-import { unfinishedForks } from './forks.js';
-import { missingOutputs, nextOf } from './next.js';
-import { type Invocation, invocationOf, type Message, openJobs } from './progress.js';
-import { needsToPlan, type PinnedNeeds, StepLacks, waitNotice } from './step-needs.js';
-import type { StepRun } from './step-run.js';
-import { tidyingOf } from './tidying.js';
+import { planIntermediateCleanup } from './cleanup.js';
+import { buildCompletionNotification } from './end-notice.js';
+import { findUnfinishedForkedSteps } from './forks.js';
+import { getUnfinishedInvocationJobs, type Invocation, type InvocationMessage, resolveInvocation } from './progress.js';
+import { findMissingWorkflowOutputs, getStepReadiness } from './step-readiness.js';
+import {
+  buildWaitingNotification,
+  getPlanningRequirements,
+  MissingRequirementError,
+  type PinnedRequirements,
+} from './step-requirements.js';
+import type { StepRunner } from './step-run.js';
 import { StepFailure } from './when.js';
 
-export interface SchedulerDeps {
+export interface InvocationSchedulerDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
-  steps: StepRun;
-  needs?: PinnedNeeds;
-  capabilities?: Pick<Capabilities, 'firstLack' | 'watch'>;
+  steps: StepRunner;
+  needs?: PinnedRequirements;
+  capabilities?: Pick<ToolCapabilities, 'firstLack' | 'watch'>;
   jobs: Pick<JobService, 'cancel'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
@@ -56,7 +61,7 @@ interface ActiveInvocation {
   /** Ids of the jobs for which the invocation is waiting. */
   jobs: Set<string>;
   /** The steps that are waiting for a tool or reference data that this node lacks, by index. */
-  lacks: Map<number, { needs: Need[]; reason: string; unwatch(): void }>;
+  lacks: Map<number, { needs: RunRequirement[]; reason: string; unwatch(): void }>;
   isPinned?: boolean;
   /** Whether the invocation is waiting for space in the job queue. */
   isCrowded: boolean;
@@ -64,17 +69,17 @@ interface ActiveInvocation {
   isWanted: boolean;
 }
 
-export class Scheduler implements Part {
+export class InvocationScheduler implements LifecycleService {
   /** Emits when a step starts waiting for a tool or reference data that this node lacks. No log entry records this. */
   readonly waits = new Listeners<{ account: string; id: string }>();
   private readonly table = new Map<string, ActiveInvocation>();
-  private readonly historyLocks = new Turns();
-  private readonly background: Background;
+  private readonly historyLocks = new KeyedMutex();
+  private readonly background: BackgroundTasks;
   private unsubscribe: () => void = () => {};
   private isOpen = false;
 
-  constructor(private readonly deps: SchedulerDeps) {
-    this.background = new Background({ log: deps.logger });
+  constructor(private readonly deps: InvocationSchedulerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
@@ -116,7 +121,8 @@ export class Scheduler implements Part {
       const { id, ended } = record;
       // A cancelled invocation may still have jobs that need to be cancelled.
       const isCancelling = isBusy && ended?.state === 'cancelled';
-      if (isUnderWay(record) || isCancelling || unfinishedForks({ view, record }).length > 0) this.look(account, id);
+      if (isInvocationInProgress(record) || isCancelling || findUnfinishedForkedSteps({ view, record }).length > 0)
+        this.look(account, id);
     }
   }
 
@@ -134,7 +140,7 @@ export class Scheduler implements Part {
   }
 
   /** Returns the tools and reference data that a node needs to plan the invocation's first blocked step. */
-  awaitedBy(invocation: string): Need[] {
+  awaitedBy(invocation: string): RunRequirement[] {
     return this.table.get(invocation)?.lacks.values().next().value?.needs ?? [];
   }
 
@@ -198,7 +204,7 @@ export class Scheduler implements Part {
     return this.deps.leases.current(account)?.standIn !== undefined;
   }
 
-  private onApplied({ account, entries, own }: Applied): void {
+  private onApplied({ account, entries, own }: EntriesAppliedEvent): void {
     const ended = new Set<string>();
     for (const { type, payload } of entries) {
       const { id } = payload;
@@ -226,7 +232,7 @@ export class Scheduler implements Part {
   private async read({ account, id }: ActiveInvocation): Promise<Invocation | undefined> {
     const view = await this.deps.log.view(account);
     const record = view.get('invocation', id);
-    return record && invocationOf(view, record, this.deps.definition);
+    return record && resolveInvocation(view, record, this.deps.definition);
   }
 
   /**
@@ -264,7 +270,7 @@ export class Scheduler implements Part {
       const isChecked = step === 0 && (this.deps.needs?.hasSameTools(invocation) ?? true);
       const unknown = isChecked && this.deps.steps.unknownOutput(invocation.view, invocation.definition);
       if (unknown) return this.end(one, 'failed', [unknown]);
-      const next = nextOf(invocation, step, this.deps.steps.takesValue(invocation, step));
+      const next = getStepReadiness(invocation, step, this.deps.steps.takesValue(invocation, step));
       if (next.is === 'failed' || next.is === 'cancelled') return this.end(one, next.is, [next.message]);
       one.lacks.get(step)?.unwatch();
       one.lacks.delete(step);
@@ -279,7 +285,8 @@ export class Scheduler implements Part {
       else one.done.add(step);
     }
     const after = await this.read(one);
-    if (left === 0) return this.end(one, 'scheduled', after ? missingOutputs(after).slice(0, MESSAGES_MAX) : []);
+    if (left === 0)
+      return this.end(one, 'scheduled', after ? findMissingWorkflowOutputs(after).slice(0, MESSAGES_MAX) : []);
     // Wake the parent invocation, whose steps may be waiting for this subworkflow's outputs.
     const parent = after?.record.parent;
     if (parent) this.look(one.account, parent.invocation);
@@ -290,7 +297,7 @@ export class Scheduler implements Part {
     one: ActiveInvocation,
     invocation: Invocation,
     step: number,
-    connected: Parameters<StepRun['tool']>[2],
+    connected: Parameters<StepRunner['tool']>[2],
     signal: AbortSignal,
   ): Promise<boolean> {
     const { steps, logger } = this.deps;
@@ -300,7 +307,7 @@ export class Scheduler implements Part {
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof StepLacks) {
+      if (error instanceof MissingRequirementError) {
         await this.waitFor(one, invocation, step, error.need);
         return true;
       }
@@ -336,16 +343,21 @@ export class Scheduler implements Part {
    * Suspends a step until a missing tool or reference data is available, and notifies the owner. Independent steps
    * continue.
    */
-  private async waitFor(one: ActiveInvocation, invocation: Invocation, step: number, need: Need): Promise<void> {
+  private async waitFor(
+    one: ActiveInvocation,
+    invocation: Invocation,
+    step: number,
+    need: RunRequirement,
+  ): Promise<void> {
     const { capabilities, log, clock } = this.deps;
     const lack = capabilities?.firstLack([need]);
     const look = () => this.look(one.account, one.id);
     // If nothing is missing, the requirement was met while the step was being planned, so retry after a delay.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
-    const needs = needsToPlan(need, this.deps.needs?.ofStep(invocation, step));
-    one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeNeed(need)}`, unwatch });
+    const needs = getPlanningRequirements(need, this.deps.needs?.ofStep(invocation, step));
+    one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeRunRequirement(need)}`, unwatch });
     this.waits.tell(one);
-    await log.append(one.account, (view) => waitNotice({ ...invocation, view }, need, clock.now()));
+    await log.append(one.account, (view) => buildWaitingNotification({ ...invocation, view }, need, clock.now()));
   }
 
   /**
@@ -355,18 +367,18 @@ export class Scheduler implements Part {
   private async finalize(one: ActiveInvocation, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
     if (invocation.record.ended?.state === 'cancelled') await this.cancelJobs(invocation);
     const isDeleted = invocation.view.get('history', invocation.record.history)?.deleted;
-    for (const step of isDeleted ? [] : unfinishedForks(invocation)) {
+    for (const step of isDeleted ? [] : findUnfinishedForkedSteps(invocation)) {
       if (one.done.has(step)) continue;
       one.lacks.get(step)?.unwatch();
       one.lacks.delete(step);
-      const next = nextOf(invocation, step, this.deps.steps.takesValue(invocation, step));
+      const next = getStepReadiness(invocation, step, this.deps.steps.takesValue(invocation, step));
       if (next.is === 'ready') await this.run(one, invocation, step, next.connected, signal);
       if (next.is === 'waiting') for (const job of next.jobs) one.jobs.add(job);
       if (one.isCrowded || one.lacks.has(step) || one.jobs.size > 0) return false;
       // Try the step only once: a failure can no longer fail the invocation, so it would be retried forever.
       one.done.add(step);
     }
-    return !isUntidy(invocation.record) || this.cleanUp(one, invocation);
+    return !hasPendingCompletionActions(invocation.record) || this.cleanUp(one, invocation);
   }
 
   /**
@@ -374,7 +386,7 @@ export class Scheduler implements Part {
    * until then.
    */
   private async cleanUp(one: ActiveInvocation, invocation: Invocation): Promise<boolean> {
-    const next = tidyingOf(invocation);
+    const next = planIntermediateCleanup(invocation);
     if ('job' in next) {
       one.jobs = new Set([next.job]);
       return false;
@@ -383,7 +395,7 @@ export class Scheduler implements Part {
     const { tidy, told } = invocation.record;
     const drafts = [
       ...(tidy ? next.drafts : []),
-      ...(told ? endNotice(invocation, this.deps.clock.now()) : []),
+      ...(told ? buildCompletionNotification(invocation, this.deps.clock.now()) : []),
       { type: 'invocation.tidied', payload },
     ];
     await this.deps.log.append(one.account, (before) => (before.get('invocation', one.id)?.tidied ? [] : drafts));
@@ -392,7 +404,7 @@ export class Scheduler implements Part {
 
   private async cancelJobs(invocation: Invocation): Promise<void> {
     // Cancel downstream jobs first, or they would be stopped as a consequence of their cancelled inputs.
-    for (const job of openJobs(invocation).reverse()) {
+    for (const job of getUnfinishedInvocationJobs(invocation).reverse()) {
       await this.deps.jobs.cancel(invocation.view.account, job, 'The workflow was cancelled.');
     }
   }
@@ -400,7 +412,7 @@ export class Scheduler implements Part {
   private async end(
     one: ActiveInvocation,
     state: 'scheduled' | 'failed' | 'cancelled',
-    messages: Message[],
+    messages: InvocationMessage[],
   ): Promise<void> {
     const { log, clock } = this.deps;
     const payload: JsonObject = { id: one.id, state, endedAt: clock.now() };

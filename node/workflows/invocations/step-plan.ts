@@ -1,34 +1,34 @@
 /** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { jsonBytes } from '../../data/datasets/outcome-size.js';
-import type { ImplicitCollection, Submission } from '../../jobs/job.js';
-import { withoutContents } from '../../jobs/submit/tool-context.js';
-import { planInTurns } from '../../jobs/submit/tool-run.js';
-import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
-import { mappedLevels } from '../../toolbox/parameters/map-over.js';
-import { requestEffort } from '../../toolbox/parameters/scope.js';
+import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import type { ImplicitCollection, JobSubmission } from '../../jobs/job.js';
+import { maskDatasetContents } from '../../jobs/submit/tool-context.js';
+import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
+import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
+import { countMapOverLevels } from '../../toolbox/parameters/map-over.js';
+import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
 import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
-import { requestedOf } from '../former-steps.js';
-import { isControlInput, type ParameterFinder, parameterFinder } from '../step-parameters.js';
+import { migrateRequestedParams } from '../former-steps.js';
+import { createParameterFinder, isControlInput, type ParameterFinder } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import { mappingOf, type Slice, type SliceInput } from './mapping.js';
-import type { Connected } from './next.js';
-import { partTaken } from './parts.js';
-import { type Invocation, inputOf } from './progress.js';
-import { drop, isData, stateBeforeData, stepState } from './step-state.js';
-import type { StepValues } from './step-values.js';
-import { isWanted } from './when.js';
+import { type MappedJobInput, type MappedJobSlice, mapStepOverCollections } from './mapping.js';
+import { type Invocation, resolveInputStepValue } from './progress.js';
+import type { ConnectedInputs } from './step-readiness.js';
+import { buildStateWithoutData, buildStepToolState, deleteToolStateValue, isDataParameter } from './step-state.js';
+import type { DatasetValueReader } from './step-values.js';
+import { getSubcollectionTypePerJob } from './subcollections.js';
+import { evaluateStepCondition } from './when.js';
 
 export interface StepPlanDeps {
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
   isolate: Isolate;
   context: ToolContext;
-  values: StepValues;
+  values: DatasetValueReader;
   /**
    * Called before a validation error is reported or corrected. Throws if the cause is reference data missing on this
    * node.
@@ -36,7 +36,7 @@ export interface StepPlanDeps {
   onInvalid?(state: JsonObject, errors: Record<string, string>): void;
 }
 
-export interface SliceJob {
+export interface PlannedStepJob {
   job: ExpandedJob;
   isSkipped: boolean;
   /**
@@ -47,10 +47,10 @@ export interface SliceJob {
 }
 
 export interface StepPlan {
-  submissions: Submission[];
+  submissions: JobSubmission[];
   implicit: ImplicitCollection[];
   /** The planned jobs, in the same order as `submissions`. */
-  jobs: SliceJob[];
+  jobs: PlannedStepJob[];
   runLevels: number;
 }
 
@@ -61,7 +61,7 @@ const STEP_BYTES_MAX = 64 * 1024 * 1024;
 
 export class StepPlanner {
   private readonly step: WorkflowStep;
-  private readonly options = { effort: requestEffort(), isWorkflowStep: true, keepsInvalid: true };
+  private readonly options = { effort: createRequestStepBudget(), isWorkflowStep: true, keepsInvalid: true };
 
   constructor(
     private readonly deps: StepPlanDeps,
@@ -73,44 +73,44 @@ export class StepPlanner {
   }
 
   private get requested() {
-    return requestedOf(this.step, this.invocation.record.parameters?.[this.index]);
+    return migrateRequestedParams(this.step, this.invocation.record.parameters?.[this.index]);
   }
 
   /**
    * Plans the step's jobs and implicit collections from its connected inputs.
    * @throws `invocations/cannot-run`, or `StepFailure` if the condition cannot be evaluated
    */
-  async plan(all: Connected): Promise<StepPlan> {
+  async plan(all: ConnectedInputs): Promise<StepPlan> {
     const { context } = this.deps;
     const connected = await this.withValues(new Map([...this.requestedCollections(), ...all]));
     const finder = this.finder(connected);
-    const { slices, mapOver, runLevels } = mappingOf(
+    const { slices, mapOver, runLevels } = mapStepOverCollections(
       this.invocation,
       this.index,
       connected,
       context,
       (path, type, outerLevels) => {
-        const parameter = finder(path).find(isData);
+        const parameter = finder(path).find(isDataParameter);
         if (parameter === undefined) return type.split(':').length;
         // Several collections connected to one parameter are passed together instead of being mapped over.
         if ((connected.get(path)?.length ?? 0) > 1) return outerLevels;
-        return mappedLevels(parameter, type, partTaken(parameter, type, outerLevels));
+        return countMapOverLevels(parameter, type, getSubcollectionTypePerJob(parameter, type, outerLevels));
       },
     );
     this.deps.values.expect(slices);
-    const jobs: SliceJob[] = [];
+    const jobs: PlannedStepJob[] = [];
     let [bytes, yieldedAt] = [0, 0];
     for (const slice of slices) {
       const planned = await this.jobOf(slice);
       jobs.push(planned);
-      bytes += jsonBytes(planned.job.state);
+      bytes += getJsonByteLength(planned.job.state);
       if (bytes > STEP_BYTES_MAX)
         throw this.invalidParameters({
           jobs: `The parameters of this step's jobs exceed the total limit of ${STEP_BYTES_MAX} bytes.`,
         });
       if (bytes - yieldedAt < BYTES_PER_TURN) continue;
       yieldedAt = bytes;
-      await nextTurn();
+      await yieldToEventLoop();
     }
     // Without elements there is no job, but the empty outputs need their names and types.
     const unmapped = new Map([...connected].filter(([path]) => !mapOver?.over.some((one) => one.path === path)));
@@ -122,21 +122,21 @@ export class StepPlanner {
       ...(pattern && { pattern: pattern.job }),
     };
     const planner = { expand: () => expansion, outputPlan: this.outputPlanner(pattern ? [pattern] : jobs) };
-    const plan = await planInTurns(planner, this.tool, {}, context);
+    const plan = await planToolRunAsync(planner, this.tool, {}, context);
     if ('errors' in plan) throw this.invalidParameters(plan.errors);
     return { ...plan, jobs, runLevels };
   }
 
-  private async jobOf(slice: Slice): Promise<SliceJob> {
+  private async jobOf(slice: MappedJobSlice): Promise<PlannedStepJob> {
     const { toolbox, context, isolate, values } = this.deps;
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
-    let state = stepState(step.state, requested, inputs, tool.inputs);
+    let state = buildStepToolState(step.state, requested, inputs, tool.inputs);
     await toolbox.loadChoices?.(tool, { inputs: state, context });
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
     if (Object.keys(errors).length > 0 && tool.action === 'command') {
       // As in Galaxy, invalid data fails only its own job when that starts, and the other elements still run.
-      const early = toolbox.expand(tool, state, withoutContents(context), this.options);
+      const early = toolbox.expand(tool, state, maskDatasetContents(context), this.options);
       if (Object.keys(early.errors).length === 0) ({ jobs, errors } = early);
     }
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
@@ -144,8 +144,8 @@ export class StepPlanner {
     if (corrected.length > 0 && !slice.isSkipped) this.deps.onInvalid?.(state, errors);
     const defaults = Object.keys(errors).flatMap((path) => this.defaultForNull(path));
     if (corrected.length + defaults.length > 0) {
-      state = stepState(step.state, requested, new Map([...inputs, ...defaults]), tool.inputs);
-      for (const path of corrected) drop(state, path);
+      state = buildStepToolState(step.state, requested, new Map([...inputs, ...defaults]), tool.inputs);
+      for (const path of corrected) deleteToolStateValue(state, path);
       ({ jobs, errors } = toolbox.expand(tool, state, context, this.options));
     }
     const [job] = jobs;
@@ -165,8 +165,10 @@ export class StepPlanner {
     }
     let { isSkipped } = slice;
     if (!isSkipped && step.when !== undefined) {
-      const given = await values.forCondition(step.when, job.state, inputs, (path) => finder(path).some(isData));
-      isSkipped = !(await isWanted(isolate, step.when, given, this.index));
+      const given = await values.forCondition(step.when, job.state, inputs, (path) =>
+        finder(path).some(isDataParameter),
+      );
+      isSkipped = !(await evaluateStepCondition(isolate, step.when, given, this.index));
     }
     const isValid = Object.keys(errors).length === 0;
     if (!isValid && !isSkipped) {
@@ -177,10 +179,10 @@ export class StepPlanner {
   }
 
   /** Returns the collections that the request assigns to parameters. They are mapped over like connected ones. */
-  private requestedCollections(): Connected {
-    const collections: Connected = new Map();
+  private requestedCollections(): ConnectedInputs {
+    const collections: ConnectedInputs = new Map();
     for (const [path, value] of Object.entries(this.requested)) {
-      const read = readReferences(isObject(value) ? value : null);
+      const read = parseDataReferences(isObject(value) ? value : null);
       const [only, ...more] = 'references' in read ? read.references : [];
       if (only?.src === 'hdca' && more.length === 0) collections.set(path, [{ kind: 'collection', id: only.id }]);
     }
@@ -191,26 +193,28 @@ export class StepPlanner {
    * Treats a null input as omitted, for a parameter that rejects null. The run form sends null for an empty optional
    * input.
    */
-  private defaultForNull(path: string): [string, SliceInput[]][] {
+  private defaultForNull(path: string): [string, MappedJobInput[]][] {
     const source = this.step.connections.find(({ input }) => input === path)?.from.step ?? -1;
     const [input, given] = [this.invocation.definition.steps[source], this.invocation.record.inputs[source]];
-    return input && given?.kind === 'value' && given.value === null ? [[path, [inputOf(input, undefined)]]] : [];
+    return input && given?.kind === 'value' && given.value === null
+      ? [[path, [resolveInputStepValue(input, undefined)]]]
+      : [];
   }
 
-  private finder(connected: Connected): ParameterFinder {
+  private finder(connected: ConnectedInputs): ParameterFinder {
     const { inputs } = this.tool;
-    return parameterFinder(inputs, stateBeforeData(this.step.state, this.requested, connected, inputs));
+    return createParameterFinder(inputs, buildStateWithoutData(this.step.state, this.requested, connected, inputs));
   }
 
   /**
    * Replaces each dataset connected to a non-data parameter with its value. Recursive, because a value can select a
    * case with more such parameters.
    */
-  private async withValues(connected: Slice['inputs']): Promise<Slice['inputs']> {
+  private async withValues(connected: MappedJobSlice['inputs']): Promise<MappedJobSlice['inputs']> {
     const finder = this.finder(connected);
     const unread = [...connected].filter(
       ([path, all]) =>
-        all.some(({ kind }) => kind === 'dataset') && finder(path).length > 0 && !finder(path).some(isData),
+        all.some(({ kind }) => kind === 'dataset') && finder(path).length > 0 && !finder(path).some(isDataParameter),
     );
     if (unread.length === 0) return connected;
     const read = new Map(connected);
@@ -225,7 +229,7 @@ export class StepPlanner {
   }
 
   /** Gives a skipped job every output of the jobs that run, so that the step's collections have no gaps. */
-  private outputPlanner(jobs: readonly SliceJob[]): Toolbox['outputPlan'] {
+  private outputPlanner(jobs: readonly PlannedStepJob[]): Toolbox['outputPlan'] {
     const { toolbox } = this.deps;
     const skipped = new Set(jobs.flatMap(({ job, isSkipped }) => (isSkipped ? [job.state] : [])));
     const running = jobs.find(({ isSkipped }) => !isSkipped);
@@ -250,10 +254,10 @@ export class StepPlanner {
     };
   }
 
-  private invalidParameters(errors: Record<string, string>, slice?: Slice): Error {
+  private invalidParameters(errors: Record<string, string>, slice?: MappedJobSlice): Error {
     const element = [...(slice?.inputs.values() ?? [])].flat().find(({ identifier }) => identifier)?.identifier;
     const reasons = Object.entries(errors).map(([path, reason]) => {
-      const [parameter] = parameterFinder(this.tool.inputs, this.step.state)(path);
+      const [parameter] = createParameterFinder(this.tool.inputs, this.step.state)(path);
       const hasLabel = parameter?.label && parameter.label !== parameter.name;
       return `${hasLabel ? `"${parameter?.label}" (${path})` : path}: ${reason}`;
     });

@@ -2,49 +2,62 @@
  * Runs a step whose inputs are known: submits the jobs of a tool step, or creates the invocation of a subworkflow step.
  */
 
-import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { storeNull } from '../../data/datasets/value-content.js';
-import type { JobService, Submission } from '../../jobs/job.js';
-import type { JobNotices } from '../../jobs/notices.js';
-import { doneBefore } from '../../jobs/submit/job-cache.js';
-import { withReferences } from '../../jobs/submit/references.js';
-import { notMadeYet } from '../../jobs/submit/submission.js';
-import { toolContext } from '../../jobs/submit/tool-context.js';
-import type { Capabilities } from '../../toolbox/capabilities.js';
+import { storeJsonNullBlob } from '../../data/datasets/value-content.js';
+import type { JobService, JobSubmission } from '../../jobs/job.js';
+import type { JobEmailNotifier } from '../../jobs/notices.js';
+import { applyJobCache } from '../../jobs/submit/job-cache.js';
+import { pinReferenceData } from '../../jobs/submit/references.js';
+import { dropExistingItemDrafts } from '../../jobs/submit/submission.js';
+import { createToolContext } from '../../jobs/submit/tool-context.js';
+import type { ToolCapabilities } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import { chosenLines, lineId, onlyLines } from '../../toolbox/data-tables/used-lines.js';
+import { getSelectedTableRows, getTableRowId, restrictTablesToRows } from '../../toolbox/data-tables/used-lines.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
-import { installHint } from '../../toolbox/shed/names.js';
+import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
-import { ownTool } from '../../toolbox/user-tool/user-tools.js';
-import { isInput } from '../check.js';
-import { ORDER_ONLY, type StepTool, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
-import { toolOfStep } from '../step-model.js';
-import { type ParameterFinder, parameterFinder } from '../step-parameters.js';
-import { actionsOf, withActions } from './actions.js';
-import { emptyOutputs } from './empty-run.js';
+import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
+import { isInputStepType } from '../check.js';
+import { ORDER_ONLY_CONNECTION, type StepTool, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
+import { resolveStepTool } from '../step-model.js';
+import { createParameterFinder, type ParameterFinder } from '../step-parameters.js';
+import { applyPostJobActions, getPostJobActions } from './actions.js';
+import { buildEmptyOutputDrafts } from './empty-run.js';
 import { invocationErrors } from './errors.js';
-import { chooseBase, type PlannedStep, progressDraft, refuseMixedLists } from './forks.js';
-import { inputRules } from './input-rules.js';
-import { checkedValue } from './input-value.js';
-import { leftOut } from './known-ends.js';
-import { mappingOf } from './mapping.js';
-import { type Connected, outputNotFound, within } from './next.js';
-import { beyond } from './parts.js';
-import { type Invocation, innerId, jobId, type Message, replacementsOf, UNSET } from './progress.js';
-import { type PinnedNeeds, type PinnedStep, refusedLines, requireLines, StepLacks } from './step-needs.js';
+import { buildStepProgressDraft, chooseJobIdBase, type PlannedStep, rejectMismatchedLists } from './forks.js';
+import { getInputConstraints } from './input-rules.js';
+import { validateWorkflowInputValue } from './input-value.js';
+import { mapStepOverCollections } from './mapping.js';
+import {
+  deriveStepJobId,
+  deriveSubInvocationId,
+  getPlaceholderReplacements,
+  type Invocation,
+  type InvocationMessage,
+  OMITTED_INPUT,
+} from './progress.js';
+import { markSubmissionSkipped } from './skipped-jobs.js';
 import { type StepPlan, StepPlanner } from './step-plan.js';
-import { isData, stateBeforeData } from './step-state.js';
-import { StepValues } from './step-values.js';
-import { isWanted } from './when.js';
+import { type ConnectedInputs, createOutputNotFoundMessage, nestMessageUnderStep } from './step-readiness.js';
+import {
+  getRejectedTableEntries,
+  MissingRequirementError,
+  type PinnedRequirements,
+  type PinnedStepRequirements,
+  requireDataTableEntries,
+} from './step-requirements.js';
+import { buildStateWithoutData, isDataParameter } from './step-state.js';
+import { DatasetValueReader } from './step-values.js';
+import { countExtraCollectionLevels } from './subcollections.js';
+import { evaluateStepCondition } from './when.js';
 
-export interface StepRunDeps {
+export interface StepRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   jobs: Pick<JobService, 'submit'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
@@ -52,8 +65,8 @@ export interface StepRunDeps {
   /**
    * Pinned tools and reference data. Without this and `capabilities`, a step uses the installed tool version, or fails.
    */
-  needs?: PinnedNeeds;
-  capabilities?: Capabilities;
+  needs?: PinnedRequirements;
+  capabilities?: ToolCapabilities;
   /** Whether all member nodes support forked steps. If absent, steps are never forked. */
   isUpgraded?: () => boolean;
   /** JavaScript sandbox for evaluating `when` conditions. */
@@ -62,30 +75,34 @@ export interface StepRunDeps {
   tables: Pick<DataTables, 'table'>;
   clock: Pick<Clock, 'now'>;
   /** Registers e-mail notifications for steps that send one when their jobs finish. */
-  notices: Pick<JobNotices, 'drafts'>;
+  notices: Pick<JobEmailNotifier, 'drafts'>;
 }
 
 /** Returns the installed or user-defined tool for a step, or undefined if this node lacks it. */
-export function toolOf(toolbox: Pick<Toolbox, 'tool' | 'ofUser'>, view: AccountView, tool: StepTool): Tool | undefined {
-  return toolOfStep({ tool }, { toolbox, ownTool: (uuid) => ownTool(toolbox, view, uuid) }).tool;
+export function findStepTool(
+  toolbox: Pick<Toolbox, 'tool' | 'ofUser'>,
+  view: AccountView,
+  tool: StepTool,
+): Tool | undefined {
+  return resolveStepTool({ tool }, { toolbox, ownTool: (uuid) => loadAccountUserTool(toolbox, view, uuid) }).tool;
 }
 
-export class StepRun {
-  constructor(private readonly deps: StepRunDeps) {}
+export class StepRunner {
+  constructor(private readonly deps: StepRunnerDeps) {}
 
   /**
    * Plans and submits a tool step's jobs, and resolves once they are fsynced.
    * @throws `invocations/cannot-run` for invalid parameters, and the errors of job submission
    */
-  async tool(invocation: Invocation, step: number, connected: Connected, signal: AbortSignal): Promise<void> {
+  async tool(invocation: Invocation, step: number, connected: ConnectedInputs, signal: AbortSignal): Promise<void> {
     const { view, record, definition } = invocation;
     const found = definition.steps[step];
     const pinned = this.deps.needs?.ofStep(invocation, step);
     const tool = this.toolAt(invocation, step);
-    if (pinned && tool === undefined) throw new StepLacks(pinned.need);
+    if (pinned && tool === undefined) throw new MissingRequirementError(pinned.need);
     if (found === undefined || tool === undefined) {
       const tools = found?.tool?.id ?? String(step);
-      throw invocationErrors('tools-missing', { tools, install: installHint([tools]) });
+      throw invocationErrors('tools-missing', { tools, install: buildToolInstallHint([tools]) });
     }
     const plan = await this.plan(
       invocation,
@@ -95,14 +112,14 @@ export class StepRun {
       signal,
     );
     const { runLevels } = plan;
-    const actions = actionsOf(found, record.parameters?.[step]);
-    const named = withActions(plan, actions, {
-      replacements: replacementsOf(invocation),
+    const actions = getPostJobActions(found, record.parameters?.[step]);
+    const named = applyPostJobActions(plan, actions, {
+      replacements: getPlaceholderReplacements(invocation),
       inputName: (path, job) => inputName(view, path, connected, job),
     });
     const isSkipped = plan.jobs.length > 0 && plan.jobs.every((job) => job.isSkipped);
     const implicit = isSkipped ? named.implicit.map((one) => ({ ...one, hidden: true })) : named.implicit;
-    if (implicit.length > 0) refuseMixedLists(invocation, step, connected);
+    if (implicit.length > 0) rejectMismatchedLists(invocation, step, connected);
     const base = this.baseFor(invocation, {
       step,
       connected,
@@ -115,31 +132,35 @@ export class StepRun {
     if (named.submissions.length === 0) {
       const target = { invocation: record.id, step, runLevels, history: record.history, now: this.deps.clock.now() };
       await this.deps.log.append(view.account, (now) =>
-        notMadeYet(now, emptyOutputs(implicit, { ...target, hid: now.nextHid(record.history) }, base)),
+        dropExistingItemDrafts(
+          now,
+          buildEmptyOutputDrafts(implicit, { ...target, hid: now.nextHid(record.history) }, base),
+        ),
       );
       return;
     }
-    const nullBlob = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeNull(this.deps.blobs) : '';
-    const planned = named.submissions.map((one, number): Submission => {
+    const nullBlob = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeJsonNullBlob(this.deps.blobs) : '';
+    const planned = named.submissions.map((one, number): JobSubmission => {
       const job = plan.jobs[number];
       if (!job?.isSkipped) return { ...one, toolCode: pinned?.need.digest };
-      const skipped = leftOut(one, nullBlob);
+      const skipped = markSubmissionSkipped(one, nullBlob);
       // A skipped collection operation is still submitted, because only running it determines its collections'
       // elements.
       const { known: _, outputChanges: __, ...pending } = skipped;
       return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
     });
-    const wanted = await withReferences(this.deps, view, planned, this.deps.needs?.referencesOf(invocation));
-    const submissions = record.useCached && tool.action !== 'operation' ? await doneBefore(view, wanted, tool) : wanted;
-    const jobs = submissions.map((_, number) => jobId(base, step, number));
+    const wanted = await pinReferenceData(this.deps, view, planned, this.deps.needs?.referencesOf(invocation));
+    const submissions =
+      record.useCached && tool.action !== 'operation' ? await applyJobCache(view, wanted, tool) : wanted;
+    const jobs = submissions.map((_, number) => deriveStepJobId(base, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
     const progress = {
       jobs: jobs.length,
       implicit: implicit.map(({ output }) => output),
       ...(runLevels > 0 ? { runLevels } : {}),
     };
-    const drafts: Draft[] =
-      isPlain && base === record.id ? [] : [progressDraft(record.id, step, base, isPlain ? {} : progress)];
+    const drafts: DraftEntry[] =
+      isPlain && base === record.id ? [] : [buildStepProgressDraft(record.id, step, base, isPlain ? {} : progress)];
     // The drafts are normally written with the first job. If another home node already submitted it, write them now, or
     // the step may show a different fork.
     if (base !== record.id && view.get('job', jobs[0] ?? '')) await this.deps.log.append(view.account, () => drafts);
@@ -156,7 +177,7 @@ export class StepRun {
   private baseFor(invocation: Invocation, planned: PlannedStep): string {
     const { needs, isUpgraded } = this.deps;
     if (!isUpgraded?.() && !invocation.record.forks) return invocation.record.id;
-    return chooseBase(invocation, planned, {
+    return chooseJobIdBase(invocation, planned, {
       hasMoved: needs?.ofStep(invocation, planned.step).hasMoved ?? false,
       takesValue: this.takesValue(invocation, planned.step),
     });
@@ -165,57 +186,71 @@ export class StepRun {
   private toolAt(invocation: Invocation, step: number): Tool | undefined {
     const { needs, toolbox } = this.deps;
     const named = invocation.definition.steps[step]?.tool;
-    return named && (needs ? needs.ofStep(invocation, step).tool : toolOf(toolbox, invocation.view, named));
+    return named && (needs ? needs.ofStep(invocation, step).tool : findStepTool(toolbox, invocation.view, named));
   }
 
   private async plan(
     invocation: Invocation,
     step: number,
-    { tool, references, hasMoved }: Omit<PinnedStep, 'need'> & { tool: Tool },
-    connected: Connected,
+    { tool, references, hasMoved }: Omit<PinnedStepRequirements, 'need'> & { tool: Tool },
+    connected: ConnectedInputs,
     signal: AbortSignal,
   ): Promise<StepPlan> {
     const { context, values } = this.reader(invocation, signal);
     const tables = context.tables ?? this.deps.tables;
-    requireLines(tables, references);
+    requireDataTableEntries(tables, references);
     const onInvalid = (state: JsonObject, errors: Record<string, string>) => {
-      if (hasMoved) requireLines(tables, refusedLines(tool, state, errors, tables));
+      if (hasMoved) requireDataTableEntries(tables, getRejectedTableEntries(tool, state, errors, tables));
     };
     const planIn = (context: ToolContext) =>
       new StepPlanner({ ...this.deps, context, values, onInvalid }, invocation, step, tool).plan(connected);
     const plan = await planIn(context);
     if (references.length === 0) return plan;
-    const pinned = new Set(references.map(lineId));
-    if (plan.jobs.every(({ job }) => chosenLines(tool, job.state, tables).every((line) => pinned.has(lineId(line)))))
+    const pinned = new Set(references.map(getTableRowId));
+    if (
+      plan.jobs.every(({ job }) =>
+        getSelectedTableRows(tool, job.state, tables).every((line) => pinned.has(getTableRowId(line))),
+      )
+    )
       return plan;
     // Replan with only the pinned entries: an unset parameter defaults to its table's first entry, which may have
     // changed since the request.
-    return planIn({ ...context, tables: onlyLines(tables, references, 'kept') }).catch((error: unknown) => {
+    return planIn({ ...context, tables: restrictTablesToRows(tables, references, 'kept') }).catch((error: unknown) => {
       // The unpinned entry was not a default but was computed by an earlier step, so keep the first plan.
       if (isDomainError(error, 'invocations/cannot-run')) return plan;
       throw error;
     });
   }
 
-  private reader({ view, record }: Invocation, signal: AbortSignal): { context: ToolContext; values: StepValues } {
+  private reader(
+    { view, record }: Invocation,
+    signal: AbortSignal,
+  ): { context: ToolContext; values: DatasetValueReader } {
     const { blobs, bringBlob } = this.deps;
-    const context = { ...toolContext(view, record.history, this.deps), pausesOnFailedInputs: true };
+    const context = { ...createToolContext(view, record.history, this.deps), pausesOnFailedInputs: true };
     return {
       context,
-      values: new StepValues(context, blobs, (blob, size) => bringBlob(view.account, blob, signal, undefined, size)),
+      values: new DatasetValueReader(context, blobs, (blob, size) =>
+        bringBlob(view.account, blob, signal, undefined, size),
+      ),
     };
   }
 
   /** Creates the nested invocation of a subworkflow step from its connected inputs, and returns its id. */
-  async subworkflow(invocation: Invocation, step: number, connected: Connected, signal: AbortSignal): Promise<string> {
+  async subworkflow(
+    invocation: Invocation,
+    step: number,
+    connected: ConnectedInputs,
+    signal: AbortSignal,
+  ): Promise<string> {
     const { view, record, definition } = invocation;
     const { connections, subworkflow, when } = definition.steps[step] as WorkflowStep;
     const { context, values } = this.reader(invocation, signal);
     const inputAt = (path: string) => subworkflow?.steps[connections.find(({ input }) => input === path)?.inner ?? -1];
     const takesValue = this.takesValue(invocation, step);
-    const { slices, source, runLevels } = mappingOf(invocation, step, connected, context, (path, type) => {
+    const { slices, source, runLevels } = mapStepOverCollections(invocation, step, connected, context, (path, type) => {
       const input = inputAt(path);
-      return input ? beyond(input, type) : type.split(':').length;
+      return input ? countExtraCollectionLevels(input, type) : type.split(':').length;
     });
     values.expect(slices);
     const skipped: boolean[] = [];
@@ -223,38 +258,48 @@ export class StepRun {
       if (when === undefined || slice.isSkipped) skipped.push(slice.isSkipped);
       else {
         const given = await values.forCondition(when, {}, slice.inputs, (path) => !takesValue(path));
-        skipped.push(!(await isWanted(this.deps.isolate, when, given, step)));
+        skipped.push(!(await evaluateStepCondition(this.deps.isolate, when, given, step)));
       }
     }
     const isSkipped = record.skipped || (skipped.length > 0 && !skipped.includes(false));
     const inputs: { [index: string]: JsonObject } = {};
     for (const { input, inner } of connections) {
       const [given] = connected.get(input) ?? [];
-      if (inner === undefined || given === undefined || given === UNSET) continue;
+      if (inner === undefined || given === undefined || given === OMITTED_INPUT) continue;
       // A computed value is read now, because the names of outputs may contain it.
       inputs[inner] =
         given.kind === 'dataset' && takesValue(input)
           ? { kind: 'value', value: await values.read(given.id) }
           : (given as JsonObject);
     }
-    const parameters = innerParameters(record.parameters?.[step] ?? {});
+    const parameters = groupSubworkflowParameters(record.parameters?.[step] ?? {});
     for (const [index, inner] of subworkflow?.steps.entries() ?? []) {
-      if (!isInput(inner.type)) continue;
+      if (!isInputStepType(inner.type)) continue;
       // An unconnected input uses its default data, which was fetched when the request was accepted.
       const data = (parameters[index] as JsonObject | undefined)?.input;
       if (isObject(data) && data.id)
         inputs[index] = { kind: data.src === 'hdca' ? 'collection' : 'dataset', id: data.id };
-      const rules = inputRules(inner);
+      const rules = getInputConstraints(inner);
       const value = inputs[index]?.value;
       if (value != null && rules.validators?.length && !isSkipped) {
-        checkedValue(value, { ...rules, restrictions: undefined }, `"${inner.label ?? index + 1}" of the subworkflow`);
+        validateWorkflowInputValue(
+          value,
+          { ...rules, restrictions: undefined },
+          `"${inner.label ?? index + 1}" of the subworkflow`,
+        );
       }
     }
     const base = this.baseFor(invocation, { step, connected, outputs: [], plan: [inputs, skipped] });
-    const id = innerId(base, step);
+    const id = deriveSubInvocationId(base, step);
     const { workflow, version, history, replacements, useCached, corrected } = record;
     const payload: JsonObject = {
-      ...{ id, createdAt: this.deps.clock.now(), workflow, version, history, inputs, parameters },
+      id,
+      createdAt: this.deps.clock.now(),
+      workflow,
+      version,
+      history,
+      inputs,
+      parameters,
       ...(replacements ? { replacements } : {}),
       ...(useCached ? { useCached } : {}),
       ...(corrected ? { corrected } : {}),
@@ -262,7 +307,7 @@ export class StepRun {
       ...(source ? { runs: { ...source, ...(skipped.includes(true) ? { skipped } : {}) } } : {}),
       parent: { invocation: record.id, step },
     };
-    const progress = progressDraft(record.id, step, base, runLevels > 0 ? { runLevels } : {});
+    const progress = buildStepProgressDraft(record.id, step, base, runLevels > 0 ? { runLevels } : {});
     await this.deps.log.append(view.account, (before) =>
       before.get('invocation', id)
         ? []
@@ -285,12 +330,12 @@ export class StepRun {
         const tool = this.toolAt(invocation, step);
         if (tool === undefined) return false;
         const open = new Map(connections.map(({ input }) => [input, []]));
-        finder = parameterFinder(
+        finder = createParameterFinder(
           tool.inputs,
-          stateBeforeData(state, record.parameters?.[step] ?? {}, open, tool.inputs),
+          buildStateWithoutData(state, record.parameters?.[step] ?? {}, open, tool.inputs),
         );
       }
-      return !finder(path).some(isData);
+      return !finder(path).some(isDataParameter);
     };
   }
 
@@ -298,23 +343,30 @@ export class StepRun {
    * Returns a failure message for the first connection from an output that its tool lacks. Checked before any job
    * starts.
    */
-  unknownOutput(view: AccountView, { steps }: WorkflowDefinition): Message | undefined {
+  unknownOutput(view: AccountView, { steps }: WorkflowDefinition): InvocationMessage | undefined {
     for (const [step, { connections, subworkflow }] of steps.entries()) {
       for (const { from } of connections) {
         const named = steps[from.step]?.tool;
-        const tool = named && from.output !== ORDER_ONLY ? toolOf(this.deps.toolbox, view, named) : undefined;
+        const tool =
+          named && from.output !== ORDER_ONLY_CONNECTION ? findStepTool(this.deps.toolbox, view, named) : undefined;
         const [name] = from.output.split('|__part__|');
-        if (tool && !tool.outputs.some((output) => output.name === name)) return outputNotFound(step, from);
+        if (tool && !tool.outputs.some((output) => output.name === name))
+          return createOutputNotFoundMessage(step, from);
       }
       const inner = subworkflow && this.unknownOutput(view, subworkflow);
-      if (inner) return within(step, inner);
+      if (inner) return nestMessageUnderStep(step, inner);
     }
     return undefined;
   }
 }
 
 /** Returns the name of the input data for `#{path}`. As in Galaxy, the end of a nested path is enough. */
-function inputName(view: AccountView, wanted: string, connected: Connected, job?: Submission): string | undefined {
+function inputName(
+  view: AccountView,
+  wanted: string,
+  connected: ConnectedInputs,
+  job?: JobSubmission,
+): string | undefined {
   const paths = [...Object.keys(job?.inputs ?? {}), ...connected.keys()];
   const path = paths.includes(wanted) ? wanted : paths.find((one) => one.includes('|') && one.endsWith(wanted));
   if (path === undefined) return undefined;
@@ -326,7 +378,7 @@ function inputName(view: AccountView, wanted: string, connected: Connected, job?
 }
 
 /** Groups a subworkflow's flat parameters by inner step index: `1|lines` is the parameter `lines` of step 1. */
-export function innerParameters(flat: JsonObject): JsonObject {
+export function groupSubworkflowParameters(flat: JsonObject): JsonObject {
   const inner: { [step: string]: { [path: string]: JsonValue } } = {};
   for (const [key, value] of Object.entries(flat)) {
     const [, step, path] = /^(\d+)\|(.+)$/.exec(key) ?? [];

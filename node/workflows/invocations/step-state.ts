@@ -3,37 +3,37 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { isObject, parseJson, referenceState } from '../../toolbox/parameters/data-reference.js';
+import { isObject, parseJson, serializeDataReference } from '../../toolbox/parameters/data-reference.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
-import { isPlaceholder, parameterFinder } from '../step-parameters.js';
-import type { SliceInput } from './mapping.js';
-import type { PartOf } from './parts.js';
-import { UNSET } from './progress.js';
+import { createParameterFinder, isPlaceholder } from '../step-parameters.js';
+import type { MappedJobInput } from './mapping.js';
+import { OMITTED_INPUT } from './progress.js';
+import type { SubcollectionTypeLookup } from './subcollections.js';
 
-type Inputs = ReadonlyMap<string, readonly SliceInput[]>;
+type Inputs = ReadonlyMap<string, readonly MappedJobInput[]>;
 
 /**
  * Builds a job's tool state. `requested` has the request's flat parameters; `partOf` selects the subcollection type for
  * one job.
  */
-export function stepState(
+export function buildStepToolState(
   state: JsonObject,
   requested: JsonObject,
   connected: Inputs,
   inputs: readonly ToolParameter[],
-  partOf: PartOf = () => undefined,
+  partOf: SubcollectionTypeLookup = () => undefined,
 ): JsonObject {
-  const whole = stateBeforeData(state, requested, connected, inputs);
-  const finder = parameterFinder(inputs, whole);
+  const whole = buildStateWithoutData(state, requested, connected, inputs);
+  const finder = createParameterFinder(inputs, whole);
   for (const [path, values] of connected) {
-    const parameter = finder(path).find(isData);
+    const parameter = finder(path).find(isDataParameter);
     if (parameter === undefined) continue;
     const references = values.flatMap((one): JsonValue[] => {
       // Pass a plain value through, so that the tool's validation rejects it with a reason.
       if (one.kind === 'value') return one.value === null ? [] : [one.value];
       const { id, kind, identifier } = one;
       const src = kind === 'dataset' ? 'hda' : identifier === undefined ? 'hdca' : 'dce';
-      const reference = referenceState({
+      const reference = serializeDataReference({
         src,
         id,
         ...(identifier === undefined ? {} : { elementIdentifier: identifier }),
@@ -42,7 +42,7 @@ export function stepState(
       return [part === undefined ? reference : { ...reference, map_over_type: part }];
     });
     // An omitted optional input falls back to the step's default data, which was fetched with the request.
-    put(
+    putToolStateValue(
       whole,
       path,
       references.length > 0
@@ -59,24 +59,25 @@ export function stepState(
  * Builds a step's state from its plain values only, which select the cases of conditionals. Data connections and values
  * that are not known yet (empty lists) get a placeholder.
  */
-export function stateBeforeData(
+export function buildStateWithoutData(
   state: JsonObject,
   requested: JsonObject,
   connected: Inputs,
   inputs: readonly ToolParameter[],
 ): JsonObject {
   const whole = withoutPlaceholders(state) as JsonObject;
-  for (const [path, value] of Object.entries(withoutPlaceholders(requested) as JsonObject)) put(whole, path, value);
-  const inAnyCase = parameterFinder(inputs);
+  for (const [path, value] of Object.entries(withoutPlaceholders(requested) as JsonObject))
+    putToolStateValue(whole, path, value);
+  const inAnyCase = createParameterFinder(inputs);
   for (const [path, given] of connected) {
     const parameters = inAnyCase(path);
-    const values = given.flatMap((one) => (one.kind === 'value' && one !== UNSET ? [one.value] : []));
+    const values = given.flatMap((one) => (one.kind === 'value' && one !== OMITTED_INPUT ? [one.value] : []));
     if (parameters.length === 0) continue;
     if (given.length === 0 || given.some(({ kind }) => kind !== 'value'))
-      put(whole, path, { __class__: 'ConnectedValue' });
-    else if (values.length > 0) put(whole, path, values.length > 1 ? values.flat() : (values[0] ?? null));
+      putToolStateValue(whole, path, { __class__: 'ConnectedValue' });
+    else if (values.length > 0) putToolStateValue(whole, path, values.length > 1 ? values.flat() : (values[0] ?? null));
     // Create the repeat instance that the connection refers to, even though it has no value.
-    else if (path.includes('|')) put(whole, `${path.slice(0, path.lastIndexOf('|'))}|__index__`, null);
+    else if (path.includes('|')) putToolStateValue(whole, `${path.slice(0, path.lastIndexOf('|'))}|__index__`, null);
   }
   return whole;
 }
@@ -89,7 +90,7 @@ function withoutPlaceholders(value: JsonValue): JsonValue {
   return Object.fromEntries(retained.map(([name, one]) => [name, withoutPlaceholders(one)]));
 }
 
-export function isData({ type }: Pick<ToolParameter, 'type'>): boolean {
+export function isDataParameter({ type }: Pick<ToolParameter, 'type'>): boolean {
   return type === 'data' || type === 'hidden_data' || type === 'data_collection';
 }
 
@@ -97,7 +98,7 @@ export function isData({ type }: Pick<ToolParameter, 'type'>): boolean {
  * Sets a value in a nested tool state, where repeats are lists. If its group is missing, the value is stored under its
  * flat path.
  */
-export function put(state: JsonObject, path: string, value: JsonValue): void {
+export function putToolStateValue(state: JsonObject, path: string, value: JsonValue): void {
   const names = path.split('|');
   const last = names.pop() as string;
   let at: JsonObject = state;
@@ -112,7 +113,7 @@ export function put(state: JsonObject, path: string, value: JsonValue): void {
   at[last] = value;
 }
 
-export function valueAt(state: JsonObject, path: string): JsonValue | undefined {
+export function readToolStateValue(state: JsonObject, path: string): JsonValue | undefined {
   const names = path.split('|');
   const last = names.pop() as string;
   let at: JsonObject | undefined = state;
@@ -121,7 +122,7 @@ export function valueAt(state: JsonObject, path: string): JsonValue | undefined 
 }
 
 /** Removes a value from a tool state, so that the tool's default applies. */
-export function drop(state: JsonObject, path: string): void {
+export function deleteToolStateValue(state: JsonObject, path: string): void {
   const names = path.split('|');
   const last = names.pop() as string;
   let at: JsonObject | undefined = state;

@@ -1,23 +1,23 @@
 /** Reads the values that datasets hold, for the parameters and the condition of one step. */
 
 import { posix } from 'node:path';
-import { mainFile } from '../../../protocol/account/entries.js';
+import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
-import { hasIntact } from '../../../protocol/blobs/integrity.js';
-import { VALUE_TYPE } from '../../data/datasets/value-content.js';
-import { extensionOf } from '../../toolbox/dataset-facts.js';
+import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
+import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
+import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
+import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
 import type { ToolContext, ToolElement } from '../../toolbox/tool.js';
-import { mentions } from '../step-parameters.js';
+import { containsWholeWord } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import type { Slice, SliceInput } from './mapping.js';
+import type { MappedJobInput, MappedJobSlice } from './mapping.js';
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
 
-export class StepValues {
+export class DatasetValueReader {
   /** Cached text by blob id, because every job of a mapped step may read the same dataset. */
   private readonly cache = new Map<string, string>();
 
@@ -30,7 +30,7 @@ export class StepValues {
   ) {}
 
   /** Registers the datasets that each connection maps over, so that fetching one of them prefetches the others. */
-  expect(slices: readonly Slice[]): void {
+  expect(slices: readonly MappedJobSlice[]): void {
     for (const path of slices[0]?.inputs.keys() ?? []) {
       const given = slices.flatMap(({ inputs }) => inputs.get(path) ?? []);
       this.group(given.flatMap((one) => (one.kind === 'dataset' ? [one.id] : [])));
@@ -43,14 +43,14 @@ export class StepValues {
    */
   async read(id: string, isText = false): Promise<JsonValue> {
     const dataset = this.context.dataset(id);
-    const file = mainFile(dataset?.content);
+    const file = getPrimaryFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
       const fault = file && !file.linked ? 'is too large to use as' : 'has no stored content to use as';
       const reason = `the dataset "${dataset?.record.name ?? id}" ${fault} the value of a parameter`;
       throw invocationErrors('cannot-run', { reason });
     }
     if (!this.cache.has(file.id)) {
-      if (!(await hasIntact(this.blobs, file.id))) {
+      if (!(await hasIntactBlob(this.blobs, file.id))) {
         await Promise.all([this.bringBlob(file.id, file.size), this.fetchGroupOf(id)]);
       }
       const chunks: Uint8Array[] = [];
@@ -70,20 +70,20 @@ export class StepValues {
   async forCondition(
     when: string,
     state: JsonObject,
-    connected: ReadonlyMap<string, readonly SliceInput[]>,
+    connected: ReadonlyMap<string, readonly MappedJobInput[]>,
     takesData: (path: string) => boolean,
   ): Promise<JsonObject> {
     const inputs = new Map<string, JsonValue>();
     for (const [name, value] of Object.entries(state)) {
-      inputs.set(name, mentions(when, name) ? await this.withFiles(value) : value);
+      inputs.set(name, containsWholeWord(when, name) ? await this.withFiles(value) : value);
     }
     // For compatibility with 0.2.0, a condition receives a dataset's content unless the expression uses file
     // properties.
-    const readsContent = !FILE_PROPERTIES.some((name) => mentions(when, name));
+    const readsContent = !FILE_PROPERTIES.some((name) => containsWholeWord(when, name));
     for (const [path, [input]] of connected) {
       if (input === undefined || inputs.has(path)) continue;
       if (input.kind === 'value') inputs.set(path, input.value);
-      else if (takesData(path) && !mentions(when, path)) continue;
+      else if (takesData(path) && !containsWholeWord(when, path)) continue;
       else if (input.kind === 'collection') inputs.set(path, await this.collection(input.id));
       else inputs.set(path, await this.file(input.id, input.identifier, readsContent && !takesData(path)));
     }
@@ -99,11 +99,11 @@ export class StepValues {
    */
   private async fetchGroupOf(id: string): Promise<void> {
     const files = (this.groups.get(id)?.splice(0) ?? []).flatMap((other) => {
-      const file = other === id ? undefined : mainFile(this.context.dataset(other)?.content);
+      const file = other === id ? undefined : getPrimaryFile(this.context.dataset(other)?.content);
       const isWanted = file && !file.linked && file.size <= VALUE_BYTES_MAX && !this.blobs.has(file.id);
       return isWanted ? [{ blob: file.id, size: file.size }] : [];
     });
-    await fetchMany(files, undefined, ({ blob, size }) => this.bringBlob(blob, size)).catch(() => {});
+    await fetchBlobsConcurrently(files, undefined, ({ blob, size }) => this.bringBlob(blob, size)).catch(() => {});
   }
 
   private async withFiles(value: JsonValue): Promise<JsonValue> {
@@ -124,7 +124,7 @@ export class StepValues {
     const dataset = this.context.dataset(id);
     if (dataset === undefined) return null;
     const isShort = (dataset.content?.size ?? 0) <= VALUE_BYTES_MAX;
-    if (extensionOf(dataset) === VALUE_TYPE || (readsContent && isShort)) return this.read(id);
+    if (getEffectiveExtension(dataset) === JSON_VALUE_DATATYPE || (readsContent && isShort)) return this.read(id);
     const basename = identifier ?? dataset.record.name;
     const nameext = posix.extname(basename);
     const nameroot = basename.slice(0, basename.length - nameext.length);

@@ -2,12 +2,12 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
-import { conditionInput } from '../step-parameters.js';
-import type { Message } from './progress.js';
+import { getConditionInputName } from '../step-parameters.js';
+import type { InvocationMessage } from './progress.js';
 
 /** Thrown to fail an invocation at a step. `told` is the message to record, in Galaxy's format. */
 export class StepFailure extends Error {
-  constructor(readonly told: Message) {
+  constructor(readonly told: InvocationMessage) {
     super(told.reason);
   }
 }
@@ -16,7 +16,7 @@ export class StepFailure extends Error {
  * Evaluates a step's `when` condition.
  * @throws `StepFailure` if the expression is invalid or its result is not a boolean
  */
-export async function isWanted(
+export async function evaluateStepCondition(
   isolate: Isolate,
   expression: string,
   inputs: JsonObject,
@@ -36,7 +36,7 @@ function pythonType(value: JsonValue): string {
 
 /** Evaluates the common form `$(inputs.name)` directly, without the JavaScript worker thread. */
 function plainInput(expression: string, inputs: JsonObject): JsonValue | undefined {
-  const name = conditionInput(expression);
+  const name = getConditionInputName(expression);
   return name !== undefined && Object.hasOwn(inputs, name) ? inputs[name] : undefined;
 }
 

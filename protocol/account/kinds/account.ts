@@ -4,18 +4,27 @@
  */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
-import { defineKind, entityId, entry, type Folded, json, roles, time, upsert } from '../kind.js';
+import {
+  anyJsonSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  roleIdsSchema,
+  timestampSchema,
+} from '../kind.js';
 
 const accountCreated = z.object({
   id: entityId,
   email: z.string().max(255),
   username: z.string().max(255),
   passwordHash: z.string().max(512),
-  createdAt: time,
+  createdAt: timestampSchema,
 });
 type AccountCreated = Omit<z.output<typeof accountCreated>, 'id'>;
 
-export interface AccountRecord extends Folded, AccountCreated {
+export interface AccountRecord extends BaseRecord, AccountCreated {
   currentHistory?: string | null;
   deleted?: boolean;
   sessionsNotBefore?: number;
@@ -25,28 +34,28 @@ export interface AccountRecord extends Folded, AccountCreated {
 }
 
 /** Whether the account is anonymous. Registering adds an e-mail address, username and password to it. */
-export function isVisitor({ email }: Pick<AccountRecord, 'email'>): boolean {
+export function isAnonymousAccount({ email }: Pick<AccountRecord, 'email'>): boolean {
   return email === '';
 }
 
-export const account = defineKind<AccountRecord, AccountCreated>()({
+export const accountKind = defineRecordKind<AccountRecord, AccountCreated>()({
   defaults: { preferences: {}, purged: false },
   entries: {
-    'account.created': entry({
+    'account.created': defineEntry({
       said: 'creates an account with an e-mail address, username and password hash',
       schema: accountCreated,
-      patches: (payload) => [upsert('account', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('account', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'account.purged': entry({
+    'account.purged': defineEntry({
       said: 'permanently purges the account and all its data',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'account', id, once: ['purged'] }],
       thing: 'settings',
       blobs: 'none',
     }),
-    'account.updated': entry({
+    'account.updated': defineEntry({
       said: 'updates account details, preferences or the current history, or invalidates older sessions',
       schema: z.object({
         id: entityId,
@@ -56,14 +65,14 @@ export const account = defineKind<AccountRecord, AccountCreated>()({
         currentHistory: entityId.nullable().optional(),
         deleted: z.boolean().optional(),
         /** Sessions issued before this time are invalid, because the password was changed. */
-        sessionsNotBefore: time.optional(),
-        preferences: z.record(z.string().max(255), json).optional(),
+        sessionsNotBefore: timestampSchema.optional(),
+        preferences: z.record(z.string().max(255), anyJsonSchema).optional(),
         /** Default dataset access roles for the user's new histories. */
-        newAccess: roles.optional(),
+        newAccess: roleIdsSchema.optional(),
       }),
       patches: (payload) => [
         {
-          ...upsert('account', payload, { omit: ['preferences'] }),
+          ...createUpsertPatch('account', payload, { omit: ['preferences'] }),
           ...(payload.preferences ? { keys: { preferences: payload.preferences } } : {}),
         },
       ],
@@ -83,25 +92,25 @@ const keyCreated = z.object({
   hash: z.string().length(64),
   /** The API key, encrypted with the network's (or standalone node's) key so that Galaxy's API key page can show it. */
   sealed: z.string().max(1024),
-  createdAt: time,
+  createdAt: timestampSchema,
 });
 type KeyCreated = Omit<z.output<typeof keyCreated>, 'id'>;
 
-export interface KeyRecord extends Folded, KeyCreated {
+export interface ApiKeyRecord extends BaseRecord, KeyCreated {
   revoked: boolean;
 }
 
-export const key = defineKind<KeyRecord, KeyCreated>()({
+export const apiKeyKind = defineRecordKind<ApiKeyRecord, KeyCreated>()({
   defaults: { revoked: false },
   entries: {
-    'key.created': entry({
+    'key.created': defineEntry({
       said: 'creates an API key, stored as a hash and in encrypted form',
       schema: keyCreated,
-      patches: (payload) => [upsert('key', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('key', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'key.revoked': entry({
+    'key.revoked': defineEntry({
       said: 'revokes an API key',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'key', id, once: ['revoked'] }],
@@ -111,20 +120,20 @@ export const key = defineKind<KeyRecord, KeyCreated>()({
   },
 });
 
-const sessionRevoked = z.object({ id: entityId, expiresAt: time });
+const sessionRevoked = z.object({ id: entityId, expiresAt: timestampSchema });
 type SessionRevoked = Omit<z.output<typeof sessionRevoked>, 'id'>;
 
-export interface SessionRecord extends Folded, SessionRevoked {
+export interface SessionRecord extends BaseRecord, SessionRevoked {
   revoked: boolean;
 }
 
-export const session = defineKind<SessionRecord, SessionRevoked>()({
+export const sessionKind = defineRecordKind<SessionRecord, SessionRevoked>()({
   defaults: { revoked: false },
   entries: {
-    'session.revoked': entry({
+    'session.revoked': defineEntry({
       said: 'revokes a session before it expires',
       schema: sessionRevoked,
-      patches: (payload) => [{ ...upsert('session', payload, { creates: true }), once: ['revoked'] }],
+      patches: (payload) => [{ ...createUpsertPatch('session', payload, { creates: true }), once: ['revoked'] }],
       thing: 'nothing',
       blobs: 'none',
     }),

@@ -1,17 +1,17 @@
 /** Log entries and records for dataset collections: lists, pairs and nested collections. */
 import { z } from 'zod';
 import {
-  defineKind,
+  type AttemptRank,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
   entityId,
-  entry,
-  type Folded,
   jsonObject,
-  name,
-  part,
-  type Rank,
-  tags,
-  time,
-  upsert,
+  listPartFields,
+  recordNameSchema,
+  tagListSchema,
+  timestampSchema,
 } from '../kind.js';
 
 export const collectionElement = z.object({
@@ -53,19 +53,19 @@ const created = z.object({
   id: entityId,
   history: entityId,
   hid: z.number().int().positive(),
-  name,
+  name: recordNameSchema,
   collectionType: z.string().max(255),
   elements: z.array(collectionElement).max(10_000),
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),
-  createdAt: time,
+  createdAt: timestampSchema,
   visible: z.boolean().optional(),
-  tags: tags.optional(),
+  tags: tagListSchema.optional(),
   /** The enclosing collection. A nested collection is not a history item and shares its parent's hid. */
   parent: entityId.optional(),
   sheet: sampleSheet.optional(),
-  /** The number of rows of a sheet whose rows are in `collection.rows` entries. */
+  /** The number of rows of a sheet whose rows are in `collectionKind.rows` entries. */
   rowCount: z.number().int().positive().optional(),
   /** Whether the elements are discovered only when the collection's job finishes. */
   discovered: z.boolean().optional(),
@@ -74,16 +74,16 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface CollectionRecord extends Folded, Created {
+export interface CollectionRecord extends BaseRecord, Created {
   settledHid?: number;
   deleted?: boolean;
   /** The rank of the job run that supplied the elements. */
-  elementsRank?: Rank;
-  /** The rows that have arrived in `collection.rows` entries. Readers find them in `sheet`. */
+  elementsRank?: AttemptRank;
+  /** The rows that have arrived in `collectionKind.rows` entries. Readers find them in `sheet`. */
   rows?: z.output<typeof sheetRow>[];
 }
 
-export const collection = defineKind<CollectionRecord, Created>()({
+export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
   defaults: {},
   isShareable: true,
   fromParts({ sheet, rows }) {
@@ -91,42 +91,42 @@ export const collection = defineKind<CollectionRecord, Created>()({
     return { sheet: { ...sheet, rows: Object.fromEntries(rows.map((row) => [row.identifier, row.values])) } };
   },
   entries: {
-    'collection.created': entry({
+    'collection.created': defineEntry({
       said: 'creates a list, pair or nested collection; `parent` is set if it is an element of another collection',
       schema: created,
-      patches: (payload) => [upsert('collection', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('collection', payload, { creates: true })],
       thing: 'collection',
       blobs: 'none',
     }),
     /** Appends elements that were discovered after a run or did not fit in the creation entry. */
-    'collection.elements': entry({
+    'collection.elements': defineEntry({
       said: 'adds a batch of collection elements that were discovered after a run or did not fit in one entry',
-      schema: z.object({ id: entityId, ...part, elements: z.array(collectionElement).max(1000) }),
+      schema: z.object({ id: entityId, ...listPartFields, elements: z.array(collectionElement).max(1000) }),
       patches: ({ id, part, epoch, attempt, elements }) => [
         { kind: 'collection', id, best: { [`elements.${part}`]: { rank: [epoch, attempt], value: elements } } },
       ],
       thing: 'collection',
       blobs: 'none',
     }),
-    'collection.rows': entry({
+    'collection.rows': defineEntry({
       said: 'adds a batch of rows to a sample sheet that is too large for `collection.created`',
-      schema: z.object({ id: entityId, part: part.part, rows: z.array(sheetRow).max(1000) }),
+      schema: z.object({ id: entityId, part: listPartFields.part, rows: z.array(sheetRow).max(1000) }),
       patches: ({ id, part, rows }) => [
         { kind: 'collection', id, best: { [`rows.${part}`]: { rank: [0, 0], value: rows } } },
       ],
       thing: 'collection',
       blobs: 'none',
     }),
-    'collection.updated': entry({
+    'collection.updated': defineEntry({
       said: 'updates the name, tags or flags of a collection',
       schema: z.object({
         id: entityId,
-        name: name.optional(),
-        tags: tags.optional(),
+        name: recordNameSchema.optional(),
+        tags: tagListSchema.optional(),
         deleted: z.boolean().optional(),
         visible: z.boolean().optional(),
       }),
-      patches: (payload) => [upsert('collection', payload)],
+      patches: (payload) => [createUpsertPatch('collection', payload)],
       thing: 'collection',
       blobs: 'none',
     }),

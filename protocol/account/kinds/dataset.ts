@@ -1,47 +1,47 @@
 /** Log entries and records for datasets in histories and library folders. */
 import { z } from 'zod';
 import {
-  blobsOfFiles,
   type ContentFile,
-  content,
-  contentFile,
-  type Inspected,
-  inspected,
-  nodesOfLinks,
+  contentFileSchema,
+  datasetContentSchema,
+  getFileBlobs,
+  getLinkedFileIndexKeys,
+  type RecomputedMetadata,
+  recomputedMetadataSchema,
 } from '../content.js';
 import type { JsonObject } from '../entry.js';
 import {
-  annotation,
-  defineKind,
+  type AttemptRank,
+  annotationSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
   entityId,
-  entry,
-  type Folded,
+  jobAttemptSchema,
   jsonObject,
-  madeBy,
-  name,
-  part,
-  type Rank,
-  roles,
-  tags,
-  time,
-  upsert,
+  listPartFields,
+  recordNameSchema,
+  roleIdsSchema,
+  tagListSchema,
+  timestampSchema,
 } from '../kind.js';
 
 const fields = {
-  name: name.optional(),
+  name: recordNameSchema.optional(),
   extension: z.string().max(255).optional(),
   genomeBuild: z.string().max(255).optional(),
   info: z.string().max(4096).optional(),
-  annotation: annotation.optional(),
-  tags: tags.optional(),
+  annotation: annotationSchema.optional(),
+  tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
   visible: z.boolean().optional(),
   /** A reader other than the owner must have all of these roles. */
-  access: roles.optional(),
+  access: roleIdsSchema.optional(),
   /** Roles that may change the dataset's permissions, in addition to the owner. Any one role suffices. */
-  manage: roles.optional(),
+  manage: roleIdsSchema.optional(),
   /** Roles that may modify a library dataset. `message` is the uploader's note. */
-  modify: roles.optional(),
+  modify: roleIdsSchema.optional(),
   message: z.string().max(4096).optional(),
 };
 
@@ -51,23 +51,23 @@ const created = z.object({
   /** The proposed item number: the highest seen plus one. The home node resolves collisions with `item.hid`. */
   hid: z.number().int().positive(),
   uuid: z.string().max(64),
-  createdAt: time,
-  /** The job that produced the dataset or its original. If `content` is absent, it comes from that job's `output`. */
+  createdAt: timestampSchema,
+  /** The job that produced the dataset or its original. If `datasetContentSchema` is absent, it comes from that job's `output`. */
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),
   /**
    * The content of a copy or a discovered dataset, which no job outcome records. `made` identifies the discovering run.
    */
-  content: content.optional(),
-  made: madeBy.optional(),
+  content: datasetContentSchema.optional(),
+  made: jobAttemptSchema.optional(),
   ...fields,
-  name,
+  name: recordNameSchema,
   extension: z.string().max(255),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface DatasetRecord extends Folded, Created {
+export interface DatasetRecord extends BaseRecord, Created {
   purged: boolean;
   /**
    * Whether the last change to `access` also admits readers outside shared histories. `unknown` if 0.2.0 wrote it;
@@ -79,12 +79,12 @@ export interface DatasetRecord extends Folded, Created {
   /** The user's edits to the datatype metadata. An empty string clears a value. */
   metadata: JsonObject;
   /** The peek, blurb and metadata recomputed after a datatype change. See `contentOf`. */
-  inspected?: Inspected;
+  inspected?: RecomputedMetadata;
   /** Checksums, keyed by hash function and blob. May include blobs that the dataset no longer uses. */
   hashes?: JsonObject;
-  /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
+  /** Files that did not fit in `datasetContentSchema`. They come from the run `moreFilesRank`, which may have been superseded. */
   moreFiles?: ContentFile[];
-  moreFilesRank?: Rank;
+  moreFilesRank?: AttemptRank;
 }
 
 /** Every change of `access` sets `grants` too, so that a merge never pairs the values of two different changes. */
@@ -96,33 +96,33 @@ function withGrants<P extends { access?: string[] | undefined; manage?: unknown;
   return { ...payload, grants: payload.access.length === 0 && payload.manage !== undefined ? false : 'unknown' };
 }
 
-export const dataset = defineKind<DatasetRecord, Created>()({
+export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
   defaults: { purged: false, metadata: {} },
   isShareable: true,
-  listedFor: ({ purged, content }) => (purged ? [] : nodesOfLinks([content])),
+  listedFor: ({ purged, content }) => (purged ? [] : getLinkedFileIndexKeys([content])),
   needs: ({ purged, content, moreFiles = [], job, output }, outcomeOf) => {
     if (purged) return [];
     const made = job === undefined || output === undefined ? undefined : outcomeOf(job)?.outputs[output];
     return [...(content?.files ?? []), ...moreFiles, ...(made?.files ?? [])];
   },
   entries: {
-    'dataset.created': entry({
+    'dataset.created': defineEntry({
       said: 'creates a dataset in a history; includes the content for a copy or a discovered dataset',
       schema: created,
       patches: (payload) => {
         const { made, content } = payload;
-        if (made === undefined) return [upsert('dataset', payload, { creates: true })];
-        const rank: Rank = [made.epoch, made.attempt];
+        if (made === undefined) return [createUpsertPatch('dataset', payload, { creates: true })];
+        const rank: AttemptRank = [made.epoch, made.attempt];
         const best = {
           made: { rank, value: made },
           ...(content ? { content: { rank, value: content as JsonObject } } : {}),
         };
-        return [{ ...upsert('dataset', payload, { creates: true, omit: ['made', 'content'] }), best }];
+        return [{ ...createUpsertPatch('dataset', payload, { creates: true, omit: ['made', 'content'] }), best }];
       },
       thing: 'dataset',
-      blobs: ({ content }) => blobsOfFiles(content?.files),
+      blobs: ({ content }) => getFileBlobs(content?.files),
     }),
-    'dataset.updated': entry({
+    'dataset.updated': defineEntry({
       said: 'updates the name, datatype, genome build, metadata, flags or preview of a dataset',
       schema: z.object({
         id: entityId,
@@ -130,11 +130,11 @@ export const dataset = defineKind<DatasetRecord, Created>()({
         /** True if `access` was chosen for this dataset, so that it also admits readers outside shared histories. */
         grants: z.boolean().optional(),
         metadata: jsonObject.optional(),
-        inspected: inspected.optional(),
+        inspected: recomputedMetadataSchema.optional(),
       }),
       patches: (payload) => [
         {
-          ...upsert('dataset', withGrants(payload), { omit: ['metadata'] }),
+          ...createUpsertPatch('dataset', withGrants(payload), { omit: ['metadata'] }),
           ...(payload.metadata ? { keys: { metadata: payload.metadata } } : {}),
         },
       ],
@@ -142,23 +142,23 @@ export const dataset = defineKind<DatasetRecord, Created>()({
       blobs: 'none',
     }),
     /** Adds content files that did not fit in the entry that set the dataset's content. */
-    'dataset.files': entry({
+    'dataset.files': defineEntry({
       said: 'adds a batch of files to the content of a dataset',
-      schema: z.object({ id: entityId, ...part, files: z.array(contentFile).max(1000) }),
+      schema: z.object({ id: entityId, ...listPartFields, files: z.array(contentFileSchema).max(1000) }),
       patches: ({ id, part, epoch, attempt, files }) => [
         { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: files } } },
       ],
       thing: 'dataset',
-      blobs: ({ files }) => blobsOfFiles(files),
+      blobs: ({ files }) => getFileBlobs(files),
     }),
-    'dataset.hashed': entry({
+    'dataset.hashed': defineEntry({
       said: 'records checksums of the files of a dataset, by hash function and blob',
       schema: z.object({ id: entityId, hashes: z.record(z.string().max(140), z.string().max(128)) }),
       patches: ({ id, hashes }) => [{ kind: 'dataset', id, keys: { hashes } }],
       thing: 'dataset',
       blobs: 'none',
     }),
-    'dataset.purged': entry({
+    'dataset.purged': defineEntry({
       said: 'permanently purges a dataset',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'dataset', id, once: ['purged'] }],

@@ -1,13 +1,21 @@
 /** Log entries and records for custom genome builds. Chromosome lengths are stored in a text blob. */
 import { z } from 'zod';
-import { defineKind, entityId, entry, type Folded, name, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  recordNameSchema,
+  timestampSchema,
+} from '../kind.js';
 
 const created = z.object({
   id: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   /** The build key (dbkey) that datasets refer to. */
   key: z.string().min(1).max(255),
-  name,
+  name: recordNameSchema,
   lengths: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }),
   chromosomes: z.number().int().nonnegative(),
   /** The FASTA dataset from which the build was created. */
@@ -15,22 +23,22 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface GenomeBuildRecord extends Folded, Created {
+export interface GenomeBuildRecord extends BaseRecord, Created {
   deleted: boolean;
 }
 
-export const genomeBuild = defineKind<GenomeBuildRecord, Created>()({
+export const genomeBuildKind = defineRecordKind<GenomeBuildRecord, Created>()({
   defaults: { deleted: false },
   needs: ({ deleted, lengths }) => (deleted || lengths === undefined ? [] : [lengths]),
   entries: {
-    'genome_build.created': entry({
+    'genome_build.created': defineEntry({
       said: 'creates a custom genome build with its chromosome lengths',
       schema: created,
-      patches: (payload) => [upsert('genomeBuild', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('genomeBuild', payload, { creates: true })],
       thing: 'settings',
       blobs: ({ lengths }) => [lengths],
     }),
-    'genome_build.deleted': entry({
+    'genome_build.deleted': defineEntry({
       said: 'deletes a custom genome build',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'genomeBuild', id, once: ['deleted'] }],

@@ -1,12 +1,23 @@
 /** Log entries and records for histories and their item numbers. */
 import { z } from 'zod';
-import { annotation, defineKind, entityId, entry, type Folded, name, roles, tags, time, upsert } from '../kind.js';
-import { type Shown, sharedEntry, shownTo } from './shown.js';
+import {
+  annotationSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  recordNameSchema,
+  roleIdsSchema,
+  tagListSchema,
+  timestampSchema,
+} from '../kind.js';
+import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
-  name: name.optional(),
-  annotation: annotation.optional(),
-  tags: tags.optional(),
+  name: recordNameSchema.optional(),
+  annotation: annotationSchema.optional(),
+  tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
   archived: z.boolean().optional(),
   published: z.boolean().optional(),
@@ -14,44 +25,44 @@ const fields = {
   slug: z.string().max(255).nullable().optional(),
   genomeBuild: z.string().max(255).optional(),
   /** Default access roles for new datasets in this history. */
-  newAccess: roles.optional(),
+  newAccess: roleIdsSchema.optional(),
 };
 
-const created = z.object({ id: entityId, createdAt: time, ...fields, name });
+const created = z.object({ id: entityId, createdAt: timestampSchema, ...fields, name: recordNameSchema });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface HistoryRecord extends Folded, Created, Pick<Shown, 'sharedWith' | 'wasShared'> {
+export interface HistoryRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith' | 'wasShared'> {
   purged: boolean;
 }
 
-export const history = defineKind<HistoryRecord, Created>()({
+export const historyKind = defineRecordKind<HistoryRecord, Created>()({
   defaults: { purged: false, sharedWith: {} },
   isShareable: true,
-  listedFor: shownTo,
+  listedFor: getSharingAudience,
   entries: {
-    'history.created': entry({
+    'history.created': defineEntry({
       said: 'creates a history',
       schema: created,
-      patches: (payload) => [upsert('history', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('history', payload, { creates: true })],
       thing: 'history',
       blobs: 'none',
     }),
-    'history.updated': entry({
+    'history.updated': defineEntry({
       said: 'updates the name, tags, annotation or flags of a history',
       schema: z.object({ id: entityId, ...fields }),
-      patches: (payload) => [upsert('history', payload)],
+      patches: (payload) => [createUpsertPatch('history', payload)],
       thing: 'history',
       blobs: 'none',
     }),
-    'history.shared': sharedEntry('history', 'history'),
-    'history.purged': entry({
+    'history.shared': defineSharingEntry('history', 'history'),
+    'history.purged': defineEntry({
       said: 'permanently purges a history',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'history', id, once: ['purged'] }],
       thing: 'history',
       blobs: 'none',
     }),
-    'item.hid': entry({
+    'item.hid': defineEntry({
       said: 'sets the final number of a history item, as assigned by the home node',
       schema: z.object({ kind: z.enum(['dataset', 'collection']), id: entityId, hid: z.number().int().positive() }),
       // Use a separate field, so that a late creation entry cannot overwrite the number that the home node assigned.

@@ -1,6 +1,13 @@
 /** Log entries and records for the OpenID Connect identities with which a user can sign in. */
 import { z } from 'zod';
-import { defineKind, entityId, entry, type Folded, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  timestampSchema,
+} from '../kind.js';
 
 const linked = z.object({
   id: entityId,
@@ -10,25 +17,25 @@ const linked = z.object({
   hash: z.string().length(64),
   /** The address that the provider reported when the identity was linked. For display only. */
   email: z.string().max(255),
-  createdAt: time,
+  createdAt: timestampSchema,
 });
 type Linked = Omit<z.output<typeof linked>, 'id'>;
 
-export interface IdentityRecord extends Folded, Linked {
+export interface IdentityRecord extends BaseRecord, Linked {
   revoked: boolean;
 }
 
-export const identity = defineKind<IdentityRecord, Linked>()({
+export const identityKind = defineRecordKind<IdentityRecord, Linked>()({
   defaults: { revoked: false },
   entries: {
-    'identity.linked': entry({
+    'identity.linked': defineEntry({
       said: 'links an OpenID Connect identity to the account',
       schema: linked,
-      patches: (payload) => [upsert('identity', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('identity', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'identity.unlinked': entry({
+    'identity.unlinked': defineEntry({
       said: 'unlinks an OpenID Connect identity from the account',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'identity', id, once: ['revoked'] }],

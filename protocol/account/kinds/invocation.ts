@@ -5,20 +5,29 @@
 
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
-import { defineKind, entityId, entry, type Folded, json, jsonObject, time, upsert } from '../kind.js';
-import { stepNeedsSchema } from '../needs.js';
+import {
+  anyJsonSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  jsonObject,
+  timestampSchema,
+} from '../kind.js';
+import { stepRequirementsSchema } from '../needs.js';
 
 const index = z.string().regex(/^\d{1,5}$/);
 
 const invocationInput = z.union([
   z.object({ kind: z.enum(['dataset', 'collection']), id: entityId }),
-  z.object({ kind: z.literal('value'), value: json }),
+  z.object({ kind: z.literal('value'), value: anyJsonSchema }),
 ]);
 export type InvocationInput = z.output<typeof invocationInput>;
 
 const created = z.object({
   id: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   workflow: entityId,
   /** The workflow version. Its definition is stored in the same log. */
   version: entityId,
@@ -31,7 +40,7 @@ const created = z.object({
   replacements: z.record(z.string().max(255), z.string().max(4096)).optional(),
   useCached: z.boolean().optional(),
   /** The tool versions and reference data that the workflow was invoked with. Absent before 0.3.0. */
-  needs: stepNeedsSchema.optional(),
+  needs: stepRequirementsSchema.optional(),
   /** Inputs given as URLs, each with its step. No job is scheduled until all of them have been downloaded. */
   fetched: z.array(z.object({ step: z.number().int().nonnegative(), data: invocationInput })).optional(),
   /** Whether step values that a changed tool no longer accepts are replaced with the tool's defaults. */
@@ -71,13 +80,13 @@ export type StepProgress = z.output<typeof stepProgress>;
 /** A step that a later home node planned again. Its job ids derive from `base` instead of the invocation's id. */
 const stepFork = stepProgress.extend({ base: entityId });
 /** The index key that lists invocations with steps replanned by a later home node, for `upgrade --undo`. */
-export const FORKED = 'forked';
+export const FORKED_INVOCATIONS_INDEX_KEY = 'forked';
 
 const ended = z.object({
   id: entityId,
   /** The final scheduling state. `scheduled` means that every step has its jobs or was skipped. */
   state: z.enum(['scheduled', 'cancelled', 'failed']),
-  endedAt: time,
+  endedAt: timestampSchema,
   /** Galaxy's invocation messages that explain the state: `reason`, `workflow_step_id` (the step index), … */
   messages: z.array(jsonObject).max(100).optional(),
   /** Whether this failure is overridden if another home node reached `scheduled`. Since 0.3.0. */
@@ -87,7 +96,7 @@ const ended = z.object({
 /** Precedence of conflicting final states. A cancellation wins even if another home node was unaware of it. */
 const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 
-export interface InvocationRecord extends Folded, Created {
+export interface InvocationRecord extends BaseRecord, Created {
   /** Progress by step index. Ordinary single-job steps are omitted. */
   steps: { [index: string]: StepProgress };
   /** Steps that a later home node planned from its own data, by step index. These override `steps`. */
@@ -99,63 +108,63 @@ export interface InvocationRecord extends Folded, Created {
 }
 
 /** Whether the invocation is fully scheduled but its requested cleanup or notification is still pending. */
-export function isUntidy({ tidy, told, tidied, ended }: InvocationRecord): boolean {
+export function hasPendingCompletionActions({ tidy, told, tidied, ended }: InvocationRecord): boolean {
   return (tidy || told) === true && !tidied && ended?.state === 'scheduled';
 }
 
 /** Whether the invocation is still being scheduled, or has cleanup or a notification pending. */
-export function isUnderWay(record: InvocationRecord): boolean {
-  return record.ended === undefined || isUntidy(record);
+export function isInvocationInProgress(record: InvocationRecord): boolean {
+  return record.ended === undefined || hasPendingCompletionActions(record);
 }
 
-export const invocation = defineKind<InvocationRecord, Created>()({
+export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,
-  listedFor: ({ forks }) => (forks ? [FORKED] : []),
+  listedFor: ({ forks }) => (forks ? [FORKED_INVOCATIONS_INDEX_KEY] : []),
   entries: {
-    'invocation.created': entry({
+    'invocation.created': defineEntry({
       said: 'invokes a workflow version with the given history and inputs',
       schema: created,
-      patches: (payload) => [upsert('invocation', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('invocation', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'invocation.pinned': entry({
+    'invocation.pinned': defineEntry({
       said: 'updates the tool versions and reference data of an invocation with details that were unknown at submission',
-      schema: z.object({ id: entityId, needs: stepNeedsSchema }),
-      patches: (payload) => [upsert('invocation', payload)],
+      schema: z.object({ id: entityId, needs: stepRequirementsSchema }),
+      patches: (payload) => [createUpsertPatch('invocation', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.advanced': entry({
+    'invocation.advanced': defineEntry({
       said: 'records the progress of workflow steps that have several jobs or none',
       schema: z.object({ id: entityId, steps: z.record(index, stepProgress) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { steps: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.forked': entry({
+    'invocation.forked': defineEntry({
       said: 'gives workflow steps new job ids, because a former home node may have planned them from different data',
       schema: z.object({ id: entityId, steps: z.record(index, stepFork) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { forks: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.reviewed': entry({
+    'invocation.reviewed': defineEntry({
       said: 'records whether the user continued an invocation at a pause step',
       schema: z.object({ id: entityId, reviews: z.record(index, z.boolean()) }),
       patches: ({ id, reviews }) => [{ kind: 'invocation', id, keys: { reviews } }],
       thing: 'settings',
       blobs: 'none',
     }),
-    'invocation.tidied': entry({
+    'invocation.tidied': defineEntry({
       said: 'records that the cleanup and notification after an invocation are complete',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'invocation', id, once: ['tidied'] }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.ended': entry({
+    'invocation.ended': defineEntry({
       said: 'finishes the scheduling of an invocation as scheduled, cancelled or failed',
       schema: ended,
       patches: ({ id, yields, ...rest }) => [

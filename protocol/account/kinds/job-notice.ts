@@ -1,32 +1,39 @@
 /** Log entries and records for requests to be e-mailed when jobs finish. */
 import { z } from 'zod';
-import { defineKind, entityId, entry, type Folded, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  timestampSchema,
+} from '../kind.js';
 
 /** Maximum number of jobs in one e-mail notification request. */
-export const NOTICE_JOBS_MAX = 1000;
+export const JOBS_PER_NOTIFICATION_MAX = 1000;
 
 const requested = z.object({
   id: entityId,
-  jobs: z.array(entityId).min(1).max(NOTICE_JOBS_MAX),
-  createdAt: time,
+  jobs: z.array(entityId).min(1).max(JOBS_PER_NOTIFICATION_MAX),
+  createdAt: timestampSchema,
 });
 type Requested = Omit<z.output<typeof requested>, 'id'>;
 
-export interface JobNoticeRecord extends Folded, Requested {
+export interface JobNoticeRecord extends BaseRecord, Requested {
   sent: boolean;
 }
 
-export const jobNotice = defineKind<JobNoticeRecord, Requested>()({
+export const jobNoticeKind = defineRecordKind<JobNoticeRecord, Requested>()({
   defaults: { sent: false },
   entries: {
-    'notice.asked': entry({
+    'notice.asked': defineEntry({
       said: 'requests an e-mail when the listed jobs have finished',
       schema: requested,
-      patches: (payload) => [upsert('jobNotice', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('jobNotice', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'notice.sent': entry({
+    'notice.sent': defineEntry({
       said: 'records that the job notification e-mail is being sent',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'jobNotice', id, once: ['sent'] }],

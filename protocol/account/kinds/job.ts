@@ -1,22 +1,22 @@
 /** Log entries and records for jobs and their outcomes. */
 
 import { z } from 'zod';
-import { derivedId } from '../../wire/ids.js';
-import { blobsOfFiles, content, nodesOfLinks } from '../content.js';
+import { deriveEntityId } from '../../wire/ids.js';
+import { datasetContentSchema, getFileBlobs, getLinkedFileIndexKeys } from '../content.js';
 import type { JsonObject } from '../entry.js';
 import {
-  defineKind,
+  type BaseRecord,
+  type ChangedObject,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
   entityId,
-  entry,
-  type Folded,
   jsonObject,
-  type NamedBlob,
-  type Thing,
-  time,
-  upsert,
+  type ReferencedBlob,
+  timestampSchema,
 } from '../kind.js';
-import { referencesSchema, toolCodeSchema } from '../needs.js';
-import { outcomeRank } from '../outcome-rank.js';
+import { referenceDataListSchema, toolCodeDigestSchema } from '../needs.js';
+import { getOutcomeRank } from '../outcome-rank.js';
 
 export const jobOutcomeState = z.enum(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
 
@@ -29,7 +29,7 @@ const outputChange = z.object({
   addedTags: z.array(z.string()).optional(),
   removedTags: z.array(z.string()).optional(),
 });
-export type OutputChange = z.output<typeof outputChange>;
+export type OutputPostJobActions = z.output<typeof outputChange>;
 
 const submitted = z.object({
   id: entityId,
@@ -46,7 +46,7 @@ const submitted = z.object({
   /** Output name → dataset. */
   outputs: z.record(z.string(), entityId),
   outputCollections: z.record(z.string(), entityId).optional(),
-  createdAt: time,
+  createdAt: timestampSchema,
   /** The earlier job whose cached result this job reused instead of running. */
   copiedFrom: entityId.optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
@@ -61,16 +61,16 @@ const submitted = z.object({
    * Digest of the tool's code at submission. Absent for uploads, collection operations, user-defined tools and before
    * 0.3.0.
    */
-  toolCode: toolCodeSchema.optional(),
+  toolCode: toolCodeDigestSchema.optional(),
   /** The data table rows that the job was submitted with. Absent if its tool reads no table, and before 0.3.0. */
-  references: referencesSchema.optional(),
+  references: referenceDataListSchema.optional(),
   /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 
 /** The source of each package of a tool. `source` is the name of the conda environment or of the image. */
-export const usedPrograms = z
+export const resolvedPackagesSchema = z
   .array(
     z.object({
       name: z.string(),
@@ -101,9 +101,9 @@ const outcome = z.object({
   stderr: z.string().max(8192),
   stdoutBlob: z.string().max(128).optional(),
   stderrBlob: z.string().max(128).optional(),
-  startedAt: time.nullable(),
-  endedAt: time,
-  outputs: z.record(z.string(), content),
+  startedAt: timestampSchema.nullable(),
+  endedAt: timestampSchema,
+  outputs: z.record(z.string(), datasetContentSchema),
   /** The version string that the tool reported. */
   toolVersion: z.string().max(1024).optional(),
   /** The blob that lists the datasets discovered after the run. See node/jobs/outputs/found.ts. */
@@ -112,12 +112,12 @@ const outcome = z.object({
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
   /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
   digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
-  programs: usedPrograms.optional(),
+  programs: resolvedPackagesSchema.optional(),
   metrics: jsonObject.optional(),
 });
 export type JobOutcome = z.output<typeof outcome>;
 
-export interface JobRecord extends Folded, Submitted {
+export interface JobRecord extends BaseRecord, Submitted {
   /** The executing node and start time of each attempt, keyed by attempt number. */
   attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
   cancelled: boolean;
@@ -131,53 +131,57 @@ export interface JobRecord extends Folded, Submitted {
   submittedInputs?: Record<string, string>;
 }
 
-export function unkeptResults({ outcomeRivals = [], keptResults }: Partial<JobRecord>): Omit<JobOutcome, 'id'>[] {
+export function getUnsavedConflictingResults({
+  outcomeRivals = [],
+  keptResults,
+}: Partial<JobRecord>): Omit<JobOutcome, 'id'>[] {
   return outcomeRivals.filter(({ result = '' }) => keptResults?.[result] !== true);
 }
 
 /** A run's blobs other than its outputs: the list of discovered datasets and the logs. */
 type AuxiliaryBlobs = Pick<JobOutcome, 'found' | 'stdoutBlob' | 'stderrBlob'>;
 
-function getAuxiliaryBlobs({ found, stdoutBlob, stderrBlob }: AuxiliaryBlobs): NamedBlob[] {
+function getAuxiliaryBlobs({ found, stdoutBlob, stderrBlob }: AuxiliaryBlobs): ReferencedBlob[] {
   const logs = [stdoutBlob, stderrBlob].flatMap((blob) => (blob === undefined ? [] : [{ blob, size: undefined }]));
   return [...(found ? [found] : []), ...logs];
 }
 
-function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): NamedBlob[] {
-  return [...Object.values(outputs).flatMap(({ files }) => blobsOfFiles(files)), ...getAuxiliaryBlobs(auxiliary)];
+function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): ReferencedBlob[] {
+  return [...Object.values(outputs).flatMap(({ files }) => getFileBlobs(files)), ...getAuxiliaryBlobs(auxiliary)];
 }
 
-export const job = defineKind<JobRecord, Submitted>()({
+export const jobKind = defineRecordKind<JobRecord, Submitted>()({
   defaults: { attempts: {}, cancelled: false },
   isShareable: true,
-  listedFor: ({ outcome }) => nodesOfLinks(Object.values(outcome?.outputs ?? {})),
+  listedFor: ({ outcome }) => getLinkedFileIndexKeys(Object.values(outcome?.outputs ?? {})),
   // Output blobs are retained through their datasets. A conflicting result has no datasets until it is saved, so the
   // job retains its blobs.
-  needs: (job) => (job.outcome ? [...getAuxiliaryBlobs(job.outcome), ...unkeptResults(job).flatMap(getRunBlobs)] : []),
+  needs: (job) =>
+    job.outcome ? [...getAuxiliaryBlobs(job.outcome), ...getUnsavedConflictingResults(job).flatMap(getRunBlobs)] : [],
   entries: {
-    'job.submitted': entry({
+    'job.submitted': defineEntry({
       said: 'submits a job with its tool, parameters, inputs and outputs',
       schema: submitted,
-      patches: (payload) => [upsert('job', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('job', payload, { creates: true })],
       // Count the job only if it has no outputs. Otherwise its datasets are counted instead.
       thing: ({ id, outputs }) => (Object.keys(outputs).length > 0 ? [] : [{ kind: 'job', id }]),
       blobs: 'none',
     }),
-    'job.pinned': entry({
+    'job.pinned': defineEntry({
       said: 'updates the digests of a job after the accepting node has hashed its reference data or its tool was repaired',
       schema: submitted.pick({ id: true, toolCode: true, references: true }),
-      patches: (payload) => [upsert('job', payload)],
+      patches: (payload) => [createUpsertPatch('job', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'job.started': entry({
+    'job.started': defineEntry({
       said: 'records the start of a job attempt and the node that runs it',
       schema: z.object({
         id: entityId,
         attempt: z.number().int().positive(),
         /** PeerId of the node that runs the attempt. */
         executor: z.string().max(128),
-        startedAt: time,
+        startedAt: timestampSchema,
         /** The executing node's name, if it is a lender and not the home node. See node/jobs/lending. */
         lender: z.string().max(255).optional(),
       }),
@@ -185,7 +189,7 @@ export const job = defineKind<JobRecord, Submitted>()({
       thing: 'nothing',
       blobs: 'none',
     }),
-    'job.cancelled': entry({
+    'job.cancelled': defineEntry({
       said: 'cancels a job',
       schema: z.object({ id: entityId, reason: z.string().max(1024).optional() }),
       patches: ({ id, reason }) => [
@@ -194,36 +198,36 @@ export const job = defineKind<JobRecord, Submitted>()({
       thing: 'job',
       blobs: 'none',
     }),
-    'job.outcome': entry({
+    'job.outcome': defineEntry({
       said: 'records the result of a run: state, exit code, start of the logs, declared outputs and discovered datasets (`found`)',
       schema: outcome,
       patches: ({ id, ...outcome }) => [
         {
           kind: 'job',
           id,
-          best: { outcome: { rank: outcomeRank(outcome), value: outcome as JsonObject, variant: outcome.result } },
+          best: { outcome: { rank: getOutcomeRank(outcome), value: outcome as JsonObject, variant: outcome.result } },
         },
       ],
-      thing: ({ id, outputs }): Thing[] => {
+      thing: ({ id, outputs }): ChangedObject[] => {
         const names = Object.keys(outputs);
         if (names.length === 0) return [{ kind: 'job', id }];
-        return names.map((name) => ({ kind: 'dataset', id: derivedId(id, name) }));
+        return names.map((name) => ({ kind: 'dataset', id: deriveEntityId(id, name) }));
       },
       blobs: getRunBlobs,
     }),
-    'job.result_kept': entry({
+    'job.result_kept': defineEntry({
       said: 'records that a conflicting result of another run was saved as a separate job with its own datasets',
       schema: z.object({ id: entityId, result: z.string().max(64) }),
       patches: ({ id, result }) => [{ kind: 'job', id, keys: { keptResults: { [result]: true } } }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'job.inputs': entry({
+    'job.inputs': defineEntry({
       said: 'records the inputs that a job actually read, if they came from other runs',
       schema: submitted
         .pick({ id: true, inputs: true, params: true })
         .extend({ submittedInputs: z.record(entityId, entityId) }),
-      patches: (payload) => [upsert('job', payload)],
+      patches: (payload) => [createUpsertPatch('job', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),

@@ -1,9 +1,17 @@
 /** Log entries and records for claimed landing requests: tool or workflow runs that an external site prefilled. */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
-import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  jsonObject,
+  timestampSchema,
+} from '../kind.js';
 
-export const landingContent = z.object({
+export const landingContentSchema = z.object({
   runs: z.enum(['tool', 'workflow']),
   /** A tool id, or a workflow id or URL depending on `targetType`. */
   target: z.string().max(4096),
@@ -15,22 +23,22 @@ export const landingContent = z.object({
   /** The originating site, as self-reported. */
   origin: z.string().max(4096).optional(),
 });
-export type LandingContent = z.output<typeof landingContent>;
+export type LandingContent = z.output<typeof landingContentSchema>;
 
-const claimed = z.object({ id: entityId, uuid: z.uuid(), claimedAt: time, ...landingContent.shape });
+const claimed = z.object({ id: entityId, uuid: z.uuid(), claimedAt: timestampSchema, ...landingContentSchema.shape });
 type Claimed = Omit<z.output<typeof claimed>, 'id'>;
 
-export interface LandingRecord extends Folded, Claimed {
+export interface LandingRecord extends BaseRecord, Claimed {
   state: JsonObject;
 }
 
-export const landing = defineKind<LandingRecord, Claimed>()({
+export const landingRequestKind = defineRecordKind<LandingRecord, Claimed>()({
   defaults: {},
   entries: {
-    'landing.claimed': entry({
+    'landing.claimed': defineEntry({
       said: 'claims a landing request: a tool or workflow run prepared by an external site',
       schema: claimed,
-      patches: (payload) => [upsert('landing', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('landing', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),

@@ -1,19 +1,28 @@
-/** Records that allow one data library to be spread over several account logs. See docs/decisions/023-libraries.md. */
+/** Records that allow one data library to be spread over several account logs. See docs/design/decisions/023-libraries.md. */
 import { z } from 'zod';
-import { derivedId } from '../../wire/ids.js';
+import { deriveEntityId } from '../../wire/ids.js';
 import type { JsonObject, JsonValue } from '../entry.js';
-import { defineKind, type EntryDefinition, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
-import type { Patch } from '../patch.js';
-import { dataset } from './dataset.js';
-import { job } from './job.js';
-import { library, libraryFolder } from './library.js';
-import { role } from './role.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  type EntryDefinition,
+  entityId,
+  jsonObject,
+  timestampSchema,
+} from '../kind.js';
+import type { RecordPatch } from '../patch.js';
+import { datasetKind } from './dataset.js';
+import { jobKind } from './job.js';
+import { libraryFolderKind, libraryKind } from './library.js';
+import { sharingRoleKind } from './role.js';
 
 /** The `listedFor` index key for logs with library additions or edits, which 0.2.0 would not find. */
-export const CONTRIBUTIONS = 'contributions';
+export const LIBRARY_CONTRIBUTIONS_KEY = 'contributions';
 
-export function libraryLinkId(libraryId: string, account: string): string {
-  return derivedId(libraryId, 'held in', account);
+export function deriveLibraryLinkId(libraryId: string, account: string): string {
+  return deriveEntityId(libraryId, 'held in', account);
 }
 
 const link = z.object({
@@ -25,10 +34,12 @@ const link = z.object({
   contributes: z.literal(true).optional(),
 });
 type Link = Omit<z.output<typeof link>, 'id'>;
-export interface LibraryLinkRecord extends Folded, Link {}
+export interface LibraryLinkRecord extends BaseRecord, Link {}
 
 const COPIED = new Map<string, EntryDefinition>(
-  [library, libraryFolder, dataset, job, role].flatMap(({ entries }) => Object.entries<EntryDefinition>(entries)),
+  [libraryKind, libraryFolderKind, datasetKind, jobKind, sharingRoleKind].flatMap(({ entries }) =>
+    Object.entries<EntryDefinition>(entries),
+  ),
 );
 
 function unwrap(copy: { type: string; payload: JsonObject }) {
@@ -37,22 +48,22 @@ function unwrap(copy: { type: string; payload: JsonObject }) {
   return definition && payload && { definition, payload };
 }
 
-export const libraryLink = defineKind<LibraryLinkRecord, Link>()({
+export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
   defaults: {},
   isShareable: true,
   // Copied entries produce dataset or job records, which retain their own blobs.
   needs: () => [],
-  listedFor: (record) => (record.contributes ? [record.library, CONTRIBUTIONS] : [record.library]),
+  listedFor: (record) => (record.contributes ? [record.library, LIBRARY_CONTRIBUTIONS_KEY] : [record.library]),
   entries: {
-    'library.linked': entry({
+    'library.linked': defineEntry({
       said: 'records that this log holds part of a library',
       schema: link,
-      patches: (payload) => [upsert('libraryLink', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('libraryLink', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
     // Wrapping hides the copied entry from 0.2.0, which would otherwise mistake it for the original.
-    'library.copied': entry({
+    'library.copied': defineEntry({
       said: "wraps an entry of the institution's copy of a library; it is applied like the wrapped entry",
       schema: z.object({ type: z.string().max(64), payload: jsonObject }),
       patches: (copy) => {
@@ -70,8 +81,8 @@ export const libraryLink = defineKind<LibraryLinkRecord, Link>()({
 
 const editable = z
   .object({
-    ...library.entries['library.updated'].schema.shape,
-    ...dataset.entries['dataset.updated'].schema.shape,
+    ...libraryKind.entries['library.updated'].schema.shape,
+    ...datasetKind.entries['dataset.updated'].schema.shape,
     purged: z.literal(true).optional(),
   })
   .omit({ id: true });
@@ -80,16 +91,16 @@ export type EditableField = (typeof EDITABLE_FIELDS)[number];
 export type FieldEdit = { revision: number; value: JsonValue };
 
 /** Edits to a library, folder or dataset that is stored in another log. Shares the id of the edited record. */
-export type LibraryEditRecord = Folded & { [F in EditableField]?: FieldEdit };
+export type LibraryEditRecord = BaseRecord & { [F in EditableField]?: FieldEdit };
 
-export const libraryEdit = defineKind<LibraryEditRecord, unknown>()({
+export const libraryEditKind = defineRecordKind<LibraryEditRecord, unknown>()({
   defaults: {},
   entries: {
-    'library.edited': entry({
+    'library.edited': defineEntry({
       said: 'edits a library, folder or dataset in another log; the highest `revision` of a field wins',
-      schema: editable.extend({ id: entityId, revision: time }),
+      schema: editable.extend({ id: entityId, revision: timestampSchema }),
       patches: ({ id, revision, ...fields }) => {
-        const best: Patch['best'] = {};
+        const best: RecordPatch['best'] = {};
         for (const [field, value] of Object.entries(fields as JsonObject)) {
           if (value !== undefined) best[field] = { rank: [revision, 0], value: { revision, value } };
         }

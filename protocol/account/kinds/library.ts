@@ -3,44 +3,60 @@
  * `history` is the folder, so it is created, copied, stored and replicated in the same way.
  */
 import { z } from 'zod';
-import { defineKind, EVERYBODY, entityId, entry, type Folded, name, roles, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  PUBLISHED_INDEX_KEY,
+  recordNameSchema,
+  roleIdsSchema,
+  timestampSchema,
+} from '../kind.js';
 
 const text = z.string().max(16_384);
 /** The roles that grant each library permission. The owner and administrators always have all permissions. */
-const rights = { add: roles.optional(), modify: roles.optional(), manage: roles.optional() };
+const rights = { add: roleIdsSchema.optional(), modify: roleIdsSchema.optional(), manage: roleIdsSchema.optional() };
 
 const fields = {
-  name: name.optional(),
+  name: recordNameSchema.optional(),
   description: text.optional(),
   synopsis: text.optional(),
   deleted: z.boolean().optional(),
   /** Roles that may view the library. Any one role suffices; no roles means public. */
-  access: roles.optional(),
+  access: roleIdsSchema.optional(),
   ...rights,
 };
 
-const created = z.object({ id: entityId, createdAt: time, root: entityId, ...fields, name });
+const created = z.object({
+  id: entityId,
+  createdAt: timestampSchema,
+  root: entityId,
+  ...fields,
+  name: recordNameSchema,
+});
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface LibraryRecord extends Folded, Created {}
+export interface LibraryRecord extends BaseRecord, Created {}
 
-export const library = defineKind<LibraryRecord, Created>()({
+export const libraryKind = defineRecordKind<LibraryRecord, Created>()({
   defaults: {},
   isShareable: true,
   // Index restricted and deleted libraries too. The listing is filtered by the caller's permissions.
-  listedFor: () => [EVERYBODY],
+  listedFor: () => [PUBLISHED_INDEX_KEY],
   entries: {
-    'library.created': entry({
+    'library.created': defineEntry({
       said: 'creates a data library; `root` is its top-level folder',
       schema: created,
-      patches: (payload) => [upsert('library', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('library', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'library.updated': entry({
+    'library.updated': defineEntry({
       said: 'updates the name, description, flags or permissions of a library',
       schema: z.object({ id: entityId, ...fields }),
-      patches: (payload) => [upsert('library', payload)],
+      patches: (payload) => [createUpsertPatch('library', payload)],
       thing: 'settings',
       blobs: 'none',
     }),
@@ -48,39 +64,39 @@ export const library = defineKind<LibraryRecord, Created>()({
 });
 
 const folderFields = {
-  name: name.optional(),
+  name: recordNameSchema.optional(),
   description: text.optional(),
   deleted: z.boolean().optional(),
   ...rights,
 };
 const folderCreated = z.object({
   id: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   library: entityId,
   /** The parent folder. Absent for the library's root folder. */
   parent: entityId.optional(),
   ...folderFields,
-  name,
+  name: recordNameSchema,
 });
 type FolderCreated = Omit<z.output<typeof folderCreated>, 'id'>;
 
-export interface LibraryFolderRecord extends Folded, FolderCreated {}
+export interface LibraryFolderRecord extends BaseRecord, FolderCreated {}
 
-export const libraryFolder = defineKind<LibraryFolderRecord, FolderCreated>()({
+export const libraryFolderKind = defineRecordKind<LibraryFolderRecord, FolderCreated>()({
   defaults: {},
   isShareable: true,
   entries: {
-    'library_folder.created': entry({
+    'library_folder.created': defineEntry({
       said: 'creates a library folder',
       schema: folderCreated,
-      patches: (payload) => [upsert('libraryFolder', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('libraryFolder', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'library_folder.updated': entry({
+    'library_folder.updated': defineEntry({
       said: 'updates the name, description, deleted flag or permissions of a library folder',
       schema: z.object({ id: entityId, ...folderFields }),
-      patches: (payload) => [upsert('libraryFolder', payload)],
+      patches: (payload) => [createUpsertPatch('libraryFolder', payload)],
       thing: 'settings',
       blobs: 'none',
     }),

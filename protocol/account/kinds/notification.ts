@@ -1,6 +1,14 @@
 /** Log entries and records for notifications to a user, from administrators or from the node. */
 import { z } from 'zod';
-import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  jsonObject,
+  timestampSchema,
+} from '../kind.js';
 
 const received = z.object({
   id: entityId,
@@ -9,31 +17,35 @@ const received = z.object({
   category: z.string().max(64),
   /** The notification's content, in Galaxy's format for its category. */
   content: jsonObject,
-  createdAt: time,
-  publishedAt: time,
-  expiresAt: time.nullable(),
+  createdAt: timestampSchema,
+  publishedAt: timestampSchema,
+  expiresAt: timestampSchema.nullable(),
 });
 type Received = Omit<z.output<typeof received>, 'id'>;
 
-export interface NotificationRecord extends Folded, Received {
+export interface NotificationRecord extends BaseRecord, Received {
   seenAt?: number | null;
   deleted?: boolean;
 }
 
-export const notification = defineKind<NotificationRecord, Received>()({
+export const notificationKind = defineRecordKind<NotificationRecord, Received>()({
   defaults: {},
   entries: {
-    'notification.received': entry({
+    'notification.received': defineEntry({
       said: 'delivers a notification to the user',
       schema: received,
-      patches: (payload) => [upsert('notification', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('notification', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'notification.updated': entry({
+    'notification.updated': defineEntry({
       said: 'marks a notification as seen or deleted',
-      schema: z.object({ id: entityId, seenAt: time.nullable().optional(), deleted: z.boolean().optional() }),
-      patches: (payload) => [upsert('notification', payload)],
+      schema: z.object({
+        id: entityId,
+        seenAt: timestampSchema.nullable().optional(),
+        deleted: z.boolean().optional(),
+      }),
+      patches: (payload) => [createUpsertPatch('notification', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),

@@ -1,77 +1,94 @@
 /** Log entries and records for Galaxy pages and their revisions. */
 import { z } from 'zod';
-import { annotation, defineKind, entityId, entry, type Folded, name, part, tags, time, upsert } from '../kind.js';
-import { type Shown, sharedEntry, shownTo } from './shown.js';
+import {
+  annotationSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  listPartFields,
+  recordNameSchema,
+  tagListSchema,
+  timestampSchema,
+} from '../kind.js';
+import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
-  title: name.optional(),
-  annotation: annotation.optional(),
-  tags: tags.optional(),
+  title: recordNameSchema.optional(),
+  annotation: annotationSchema.optional(),
+  tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
   published: z.boolean().optional(),
   importable: z.boolean().optional(),
   slug: z.string().max(255).nullable().optional(),
 };
 
-const created = z.object({ id: entityId, createdAt: time, history: entityId.optional(), ...fields, title: name });
+const created = z.object({
+  id: entityId,
+  createdAt: timestampSchema,
+  history: entityId.optional(),
+  ...fields,
+  title: recordNameSchema,
+});
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface PageRecord extends Folded, Created, Pick<Shown, 'sharedWith'> {}
+export interface PageRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith'> {}
 
-export const page = defineKind<PageRecord, Created>()({
+export const pageKind = defineRecordKind<PageRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
-  listedFor: shownTo,
+  listedFor: getSharingAudience,
   entries: {
-    'page.created': entry({
+    'page.created': defineEntry({
       said: 'creates a page',
       schema: created,
-      patches: (payload) => [upsert('page', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('page', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'page.updated': entry({
+    'page.updated': defineEntry({
       said: 'updates the title, tags, annotation or flags of a page',
       schema: z.object({ id: entityId, ...fields }),
-      patches: (payload) => [upsert('page', payload)],
+      patches: (payload) => [createUpsertPatch('page', payload)],
       thing: 'settings',
       blobs: 'none',
     }),
-    'page.shared': sharedEntry('page', 'settings'),
+    'page.shared': defineSharingEntry('page', 'settings'),
   },
 });
 
 const revised = z.object({
   id: entityId,
   page: entityId,
-  createdAt: time,
-  title: name,
+  createdAt: timestampSchema,
+  title: recordNameSchema,
   format: z.enum(['markdown', 'html']),
   /** The source of the edit, in Galaxy's terms: user, restore, … */
   source: z.string().max(255).optional(),
-  /** The number of `page.text` entries that hold the revision's text. */
+  /** The number of `pageKind.text` entries that hold the revision's text. */
   parts: z.number().int().nonnegative(),
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
-export interface PageRevisionRecord extends Folded, Revised {
+export interface PageRevisionRecord extends BaseRecord, Revised {
   /** The revision's text, in parts to be concatenated. */
   text?: string[];
 }
 
-export const pageRevision = defineKind<PageRevisionRecord, Revised>()({
+export const pageRevisionKind = defineRecordKind<PageRevisionRecord, Revised>()({
   defaults: {},
   entries: {
-    'page.revised': entry({
+    'page.revised': defineEntry({
       said: 'creates a page revision',
       schema: revised,
-      patches: (payload) => [upsert('pageRevision', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('pageRevision', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'page.text': entry({
+    'page.text': defineEntry({
       said: 'stores one part of the text of a page revision',
-      schema: z.object({ id: entityId, ...part, text: z.string().max(16_384) }),
+      schema: z.object({ id: entityId, ...listPartFields, text: z.string().max(16_384) }),
       patches: ({ id, part, epoch, attempt, text }) => [
         { kind: 'pageRevision', id, best: { [`text.${part}`]: { rank: [epoch, attempt], value: [text] } } },
       ],

@@ -4,11 +4,11 @@
  */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
-import { defineKind, entityId, entry, type Folded, upsert } from '../kind.js';
+import { type BaseRecord, createUpsertPatch, defineEntry, defineRecordKind, entityId } from '../kind.js';
 
 /** Membership changes by id: a number adds the member at that list position, and null removes the member. */
 const memberChanges = z.record(entityId, z.number().int().nonnegative().nullable()).optional();
-export type Members = { [id: string]: number };
+export type MemberPositions = { [id: string]: number };
 
 export const MEMBER_FIELDS = ['users', 'roles', 'groups'] as const;
 
@@ -23,9 +23,9 @@ const common = z.object({
   importedFrom: z.string().max(64).nullable().optional(),
 });
 
-interface RightsRecord extends Folded {
+interface RightsRecord extends BaseRecord {
   name: string;
-  users: Members;
+  users: MemberPositions;
   deleted: boolean;
   purged: boolean;
   importedFrom?: string | null;
@@ -34,7 +34,7 @@ interface RightsRecord extends Folded {
 const defaults = { name: '', users: {}, deleted: false, purged: false };
 
 function defineSavedEntry<S extends z.ZodObject>(kind: string, description: string, schema: S) {
-  return entry({
+  return defineEntry({
     said: description,
     schema,
     patches: (parsed) => {
@@ -42,7 +42,7 @@ function defineSavedEntry<S extends z.ZodObject>(kind: string, description: stri
       const omit = ['isNew', 'purged', ...MEMBER_FIELDS];
       const keys = Object.fromEntries(MEMBER_FIELDS.map((field) => [field, (payload[field] ?? {}) as JsonObject]));
       const once = payload.purged ? ['purged'] : [];
-      return [{ ...upsert(kind, payload, { creates: payload.isNew === true, omit }), keys, once }];
+      return [{ ...createUpsertPatch(kind, payload, { creates: payload.isNew === true, omit }), keys, once }];
     },
     thing: 'settings',
     blobs: 'none',
@@ -54,7 +54,7 @@ export interface InstitutionRoleRecord extends RightsRecord {
   type: string;
 }
 
-export const institutionRole = defineKind<InstitutionRoleRecord, object>()({
+export const institutionRoleKind = defineRecordKind<InstitutionRoleRecord, object>()({
   defaults: { ...defaults, description: '', type: 'admin' },
   entries: {
     'institution_role.saved': defineSavedEntry(
@@ -66,10 +66,10 @@ export const institutionRole = defineKind<InstitutionRoleRecord, object>()({
 });
 
 export interface GroupRecord extends RightsRecord {
-  roles: Members;
+  roles: MemberPositions;
 }
 
-export const group = defineKind<GroupRecord, object>()({
+export const groupKind = defineRecordKind<GroupRecord, object>()({
   defaults: { ...defaults, roles: {} },
   entries: {
     'group.saved': defineSavedEntry(
@@ -80,7 +80,7 @@ export const group = defineKind<GroupRecord, object>()({
   },
 });
 
-export const quotaTerms = z.object({
+export const quotaFieldsSchema = z.object({
   description: z.string(),
   /** The quota in bytes, or null for unlimited. */
   amount: z.number().int().nonnegative().nullable(),
@@ -88,17 +88,17 @@ export const quotaTerms = z.object({
   defaultFor: z.enum(['registered', 'unregistered']).nullable(),
 });
 
-export interface QuotaRecord extends RightsRecord, z.output<typeof quotaTerms> {
-  groups: Members;
+export interface QuotaRecord extends RightsRecord, z.output<typeof quotaFieldsSchema> {
+  groups: MemberPositions;
 }
 
-export const quota = defineKind<QuotaRecord, object>()({
+export const quotaKind = defineRecordKind<QuotaRecord, object>()({
   defaults: { ...defaults, description: '', amount: 0, operation: '=', defaultFor: null, groups: {} },
   entries: {
     'quota.saved': defineSavedEntry(
       'quota',
       'creates, updates or purges a quota of an institution',
-      common.extend({ ...quotaTerms.partial().shape, groups: memberChanges }),
+      common.extend({ ...quotaFieldsSchema.partial().shape, groups: memberChanges }),
     ),
   },
 });

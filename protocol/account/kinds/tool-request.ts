@@ -1,11 +1,20 @@
 /** Log entries and records for tool requests (`POST /api/jobs`) and the jobs that they create. */
 import { z } from 'zod';
-import { defineKind, entityId, entry, type Folded, jsonObject, part, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  jsonObject,
+  listPartFields,
+  timestampSchema,
+} from '../kind.js';
 
 const created = z.object({
   id: entityId,
   history: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   /** The request body. Its inputs are omitted if they do not fit in an entry. */
   request: jsonObject,
   /** Implicit output collections by output name, if the tool was mapped over collections. */
@@ -13,23 +22,23 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface ToolRequestRecord extends Folded, Created {
+export interface ToolRequestRecord extends BaseRecord, Created {
   jobs?: string[];
 }
 
-export const toolRequest = defineKind<ToolRequestRecord, Created>()({
+export const toolRequestKind = defineRecordKind<ToolRequestRecord, Created>()({
   defaults: {},
   entries: {
-    'tool_request.created': entry({
+    'tool_request.created': defineEntry({
       said: 'creates a tool request whose status the client can poll',
       schema: created,
-      patches: (payload) => [upsert('toolRequest', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('toolRequest', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'tool_request.jobs': entry({
+    'tool_request.jobs': defineEntry({
       said: 'adds a batch of jobs to a tool request',
-      schema: z.object({ id: entityId, ...part, jobs: z.array(entityId).max(1000) }),
+      schema: z.object({ id: entityId, ...listPartFields, jobs: z.array(entityId).max(1000) }),
       patches: ({ id, part, epoch, attempt, jobs }) => [
         { kind: 'toolRequest', id, best: { [`jobs.${part}`]: { rank: [epoch, attempt], value: jobs } } },
       ],

@@ -1,6 +1,13 @@
 /** Log entries for uploads that were unfinished or unused when their account moved to another home node. */
 import { z } from 'zod';
-import { defineKind, entry, type Folded, type NamedBlob, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  type ReferencedBlob,
+  timestampSchema,
+} from '../kind.js';
 
 /** The state of an upload at the time of the handover. */
 const carriedFile = z.object({
@@ -10,27 +17,27 @@ const carriedFile = z.object({
   /** The upload's total size in bytes. Undefined if the client had not declared it yet. */
   size: z.number().int().nonnegative().optional(),
   metadata: z.record(z.string().max(1024), z.string().max(16_384).nullable()),
-  carriedAt: time,
+  carriedAt: timestampSchema,
 });
 
 /** An upload handed over between nodes. `file` becomes null once a home node has restored the upload. */
 const carried = z.object({ id: z.string().regex(/^[0-9a-f]{32}$/), file: carriedFile.nullable() });
 type Carried = Omit<z.output<typeof carried>, 'id'>;
 
-export interface UploadRecord extends Folded, Carried {}
+export interface UploadRecord extends BaseRecord, Carried {}
 
-function getUploadBlobs(file: Carried['file'] | undefined): NamedBlob[] {
+function getUploadBlobs(file: Carried['file'] | undefined): ReferencedBlob[] {
   return file?.blob === undefined ? [] : [{ blob: file.blob, size: file.offset }];
 }
 
-export const upload = defineKind<UploadRecord, Carried>()({
+export const uploadKind = defineRecordKind<UploadRecord, Carried>()({
   defaults: {},
   needs: ({ file }) => getUploadBlobs(file),
   entries: {
-    'upload.carried': entry({
+    'upload.carried': defineEntry({
       said: 'hands an unfinished or unused upload to the next home node as a blob; null once a home node has restored it',
       schema: carried,
-      patches: (payload) => [upsert('upload', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('upload', payload, { creates: true })],
       thing: 'nothing',
       blobs: ({ file }) => getUploadBlobs(file),
     }),

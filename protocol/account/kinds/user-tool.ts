@@ -3,33 +3,41 @@
  * tool.
  */
 import { z } from 'zod';
-import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
+import {
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  jsonObject,
+  timestampSchema,
+} from '../kind.js';
 
 const created = z.object({
   id: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   representation: jsonObject,
   active: z.boolean(),
   hidden: z.boolean(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface UserToolRecord extends Folded, Created {}
+export interface UserToolRecord extends BaseRecord, Created {}
 
-export const userTool = defineKind<UserToolRecord, Created>()({
+export const userToolKind = defineRecordKind<UserToolRecord, Created>()({
   defaults: {},
   entries: {
-    'user_tool.created': entry({
+    'user_tool.created': defineEntry({
       said: 'creates a user-defined tool with its full definition',
       schema: created,
-      patches: (payload) => [upsert('userTool', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('userTool', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'user_tool.updated': entry({
+    'user_tool.updated': defineEntry({
       said: 'sets whether a user-defined tool is active or hidden',
       schema: z.object({ id: entityId, active: z.boolean().optional(), hidden: z.boolean().optional() }),
-      patches: (payload) => [upsert('userTool', payload)],
+      patches: (payload) => [createUpsertPatch('userTool', payload)],
       thing: 'settings',
       blobs: 'none',
     }),

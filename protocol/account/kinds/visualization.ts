@@ -1,13 +1,24 @@
 /** Log entries and records for saved visualisations and their revisions. */
 import { z } from 'zod';
-import { annotation, defineKind, entityId, entry, type Folded, jsonObject, name, tags, time, upsert } from '../kind.js';
-import { type Shown, sharedEntry, shownTo } from './shown.js';
+import {
+  annotationSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  jsonObject,
+  recordNameSchema,
+  tagListSchema,
+  timestampSchema,
+} from '../kind.js';
+import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
-  title: name.optional(),
-  annotation: annotation.optional(),
+  title: recordNameSchema.optional(),
+  annotation: annotationSchema.optional(),
   genomeBuild: z.string().max(255).nullable().optional(),
-  tags: tags.optional(),
+  tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
   published: z.boolean().optional(),
   importable: z.boolean().optional(),
@@ -16,59 +27,59 @@ const fields = {
 
 const created = z.object({
   id: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   /** The name of the visualisation plugin. */
   type: z.string().max(255),
   ...fields,
-  title: name,
+  title: recordNameSchema,
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface VisualizationRecord extends Folded, Created, Pick<Shown, 'sharedWith'> {}
+export interface VisualizationRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith'> {}
 
-export const visualization = defineKind<VisualizationRecord, Created>()({
+export const visualizationKind = defineRecordKind<VisualizationRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
-  listedFor: shownTo,
+  listedFor: getSharingAudience,
   entries: {
-    'visualization.created': entry({
+    'visualization.created': defineEntry({
       said: 'creates a saved visualisation',
       schema: created,
-      patches: (payload) => [upsert('visualization', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('visualization', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'visualization.updated': entry({
+    'visualization.updated': defineEntry({
       said: 'updates the title, tags, annotation or flags of a visualisation',
       schema: z.object({ id: entityId, ...fields }),
-      patches: (payload) => [upsert('visualization', payload)],
+      patches: (payload) => [createUpsertPatch('visualization', payload)],
       thing: 'settings',
       blobs: 'none',
     }),
-    'visualization.shared': sharedEntry('visualization', 'settings'),
+    'visualization.shared': defineSharingEntry('visualization', 'settings'),
   },
 });
 
 const revised = z.object({
   id: entityId,
   visualization: entityId,
-  createdAt: time,
-  title: name,
+  createdAt: timestampSchema,
+  title: recordNameSchema,
   genomeBuild: z.string().max(255).nullable().optional(),
   /** Datasets, settings and tracks, in the visualisation plugin's own format. */
   config: jsonObject,
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
-export interface VisualizationRevisionRecord extends Folded, Revised {}
+export interface VisualizationRevisionRecord extends BaseRecord, Revised {}
 
-export const visualizationRevision = defineKind<VisualizationRevisionRecord, Revised>()({
+export const visualizationRevisionKind = defineRecordKind<VisualizationRevisionRecord, Revised>()({
   defaults: {},
   entries: {
-    'visualization.revised': entry({
+    'visualization.revised': defineEntry({
       said: 'creates a revision of the configuration of a visualisation',
       schema: revised,
-      patches: (payload) => [upsert('visualizationRevision', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('visualizationRevision', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),

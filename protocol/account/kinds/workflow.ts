@@ -1,12 +1,23 @@
 /** Log entries and records for workflows and their versions. */
 import { z } from 'zod';
-import { annotation, defineKind, entityId, entry, type Folded, name, part, tags, time, upsert } from '../kind.js';
-import { type Shown, sharedEntry, shownTo } from './shown.js';
+import {
+  annotationSchema,
+  type BaseRecord,
+  createUpsertPatch,
+  defineEntry,
+  defineRecordKind,
+  entityId,
+  listPartFields,
+  recordNameSchema,
+  tagListSchema,
+  timestampSchema,
+} from '../kind.js';
+import { defineSharingEntry, getSharingAudience, type SharingFields } from './shareable.js';
 
 const fields = {
-  name: name.optional(),
-  annotation: annotation.optional(),
-  tags: tags.optional(),
+  name: recordNameSchema.optional(),
+  annotation: annotationSchema.optional(),
+  tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
   hidden: z.boolean().optional(),
   published: z.boolean().optional(),
@@ -17,36 +28,36 @@ const fields = {
 
 const created = z.object({
   id: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   ...fields,
-  name,
+  name: recordNameSchema,
   /** The URL or workflow registry address from which the workflow was imported. */
   source: z.string().max(4096).optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface WorkflowRecord extends Folded, Created, Pick<Shown, 'sharedWith'> {}
+export interface WorkflowRecord extends BaseRecord, Created, Pick<SharingFields, 'sharedWith'> {}
 
-export const workflow = defineKind<WorkflowRecord, Created>()({
+export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
   defaults: { sharedWith: {} },
   isShareable: true,
-  listedFor: shownTo,
+  listedFor: getSharingAudience,
   entries: {
-    'workflow.created': entry({
+    'workflow.created': defineEntry({
       said: 'creates a workflow',
       schema: created,
-      patches: (payload) => [upsert('workflow', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('workflow', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'workflow.updated': entry({
+    'workflow.updated': defineEntry({
       said: 'updates the name, tags, annotation or flags of a workflow',
       schema: z.object({ id: entityId, ...fields }),
-      patches: (payload) => [upsert('workflow', payload)],
+      patches: (payload) => [createUpsertPatch('workflow', payload)],
       thing: 'settings',
       blobs: 'none',
     }),
-    'workflow.shared': sharedEntry('workflow', 'settings'),
+    'workflow.shared': defineSharingEntry('workflow', 'settings'),
   },
 });
 
@@ -56,9 +67,9 @@ export const WORKFLOW_UUIDS_MAX = 500;
 const revised = z.object({
   id: entityId,
   workflow: entityId,
-  createdAt: time,
+  createdAt: timestampSchema,
   steps: z.number().int().nonnegative(),
-  /** The number of `workflow.definition` entries that hold the definition. */
+  /** The number of `workflowKind.definition` entries that hold the definition. */
   parts: z.number().int().positive(),
   /** Lower-case UUIDs of the workflow and its subworkflows. Omitted if one is invalid or there are too many. */
   uuids: z.array(z.guid()).min(1).max(WORKFLOW_UUIDS_MAX).optional(),
@@ -70,24 +81,24 @@ const revised = z.object({
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
-export interface WorkflowVersionRecord extends Folded, Revised {
+export interface WorkflowVersionRecord extends BaseRecord, Revised {
   /** The workflow as gzipped, base64-encoded `.ga` JSON, in parts to be concatenated. */
   definition?: string[];
 }
 
-export const workflowVersion = defineKind<WorkflowVersionRecord, Revised>()({
+export const workflowVersionKind = defineRecordKind<WorkflowVersionRecord, Revised>()({
   defaults: {},
   entries: {
-    'workflow.revised': entry({
+    'workflow.revised': defineEntry({
       said: 'creates a workflow version',
       schema: revised,
-      patches: (payload) => [upsert('workflowVersion', payload, { creates: true })],
+      patches: (payload) => [createUpsertPatch('workflowVersion', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'workflow.definition': entry({
+    'workflow.definition': defineEntry({
       said: 'stores one part of the definition of a workflow version: Galaxy’s `.ga` format, gzipped and base64-encoded',
-      schema: z.object({ id: entityId, ...part, definition: z.base64().max(32_768) }),
+      schema: z.object({ id: entityId, ...listPartFields, definition: z.base64().max(32_768) }),
       patches: ({ id, part, epoch, attempt, definition }) => [
         {
           kind: 'workflowVersion',

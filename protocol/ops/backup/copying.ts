@@ -2,9 +2,9 @@
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { BlobRef } from '../../blobs/blob.js';
-import { chunksOf } from '../../blobs/chunker.js';
-import { type Disk, errnoOf } from '../../blobs/disk.js';
-import { encodeManifest, manifestId } from '../../blobs/manifest.js';
+import { splitIntoChunks } from '../../blobs/chunker.js';
+import { type DiskOperations, getErrnoCode } from '../../blobs/disk.js';
+import { computeBlobId, encodeManifest } from '../../blobs/manifest.js';
 import { HashList, hashFile, readFully } from '../../blobs/recover.js';
 import { blake3 } from '../../runtime/blake3.js';
 import type { Clock } from '../../runtime/clock.js';
@@ -14,28 +14,28 @@ import type { Random } from '../../runtime/random.js';
 export interface BackupDeps {
   clock: Clock;
   random: Random;
-  disk: Pick<Disk, 'write' | 'freeBytes'>;
+  disk: Pick<DiskOperations, 'write' | 'freeBytes'>;
   signal: AbortSignal;
   /** Reports the bytes processed in the phase `doing`. A total of 0 means unknown. */
   progress: (doing: string, done: number, total: number) => void;
 }
 
 /** A damaged or missing item, described for the operator. */
-export interface Damage {
+export interface BackupDamage {
   what: string;
   reason: string;
 }
 
 /** Thrown when a source file cannot be read, to distinguish that from a write failure at the destination. */
-export class ReadFailure extends Error {
+export class BackupReadError extends Error {
   readonly errno: string | undefined;
 
   constructor(
     readonly file: string,
     cause: unknown,
   ) {
-    super(errnoOf(cause) === 'ENOENT' ? 'the file is missing' : describeError(cause), { cause });
-    this.errno = errnoOf(cause);
+    super(getErrnoCode(cause) === 'ENOENT' ? 'the file is missing' : describeError(cause), { cause });
+    this.errno = getErrnoCode(cause);
   }
 
   /** Whether the file is missing or corrupt, as opposed to inaccessible because of permissions. */
@@ -44,22 +44,22 @@ export class ReadFailure extends Error {
   }
 }
 
-export const WRONG_BYTES = 'the content does not match its checksum';
+export const CHECKSUM_MISMATCH_REASON = 'the content does not match its checksum';
 
-export function isFull(error: unknown): boolean {
+export function isCausedByFullDisk(error: unknown): boolean {
   for (let inner = error; inner instanceof Error; inner = inner.cause) {
-    if (/ENOSPC|EDQUOT|no space left|disk quota/i.test(`${errnoOf(inner)} ${inner.message}`)) return true;
+    if (/ENOSPC|EDQUOT|no space left|disk quota/i.test(`${getErrnoCode(inner)} ${inner.message}`)) return true;
   }
   return false;
 }
 
 /**
  * Reads a file in chunks up to its size when opened, without following a symbolic link.
- * @throws `ReadFailure`
+ * @throws `BackupReadError`
  */
-export async function* piecesIn(file: string, pieceBytes: number): AsyncGenerator<Buffer, void, undefined> {
+export async function* readFileInPieces(file: string, pieceBytes: number): AsyncGenerator<Buffer, void, undefined> {
   const failed = (cause: unknown): never => {
-    throw new ReadFailure(file, cause);
+    throw new BackupReadError(file, cause);
   };
   const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(failed);
   try {
@@ -97,12 +97,12 @@ export async function writeSynced(
 }
 
 /** Computes a blob's id from its content as the content streams through. */
-export class BlobHash {
+export class StreamingBlobHasher {
   private readonly hashes = new HashList();
   private size = 0;
 
   async *through(content: AsyncIterable<Uint8Array>, onBytes: (bytes: number) => void): AsyncGenerator<Uint8Array> {
-    for await (const chunk of chunksOf(content)) {
+    for await (const chunk of splitIntoChunks(content)) {
       this.hashes.add(blake3(chunk));
       this.size += chunk.length;
       onBytes(chunk.length);
@@ -111,7 +111,7 @@ export class BlobHash {
   }
 
   is({ blob }: BlobRef): boolean {
-    return manifestId(encodeManifest(this.size, this.hashes.bytes())) === blob;
+    return computeBlobId(encodeManifest(this.size, this.hashes.bytes())) === blob;
   }
 }
 
@@ -125,24 +125,24 @@ export async function writeBlob(
   content: AsyncIterable<Uint8Array>,
   to: { file: string; mode: number; onBytes: (bytes: number) => void },
 ): Promise<boolean> {
-  const hash = new BlobHash();
+  const hash = new StreamingBlobHasher();
   await writeSynced(deps, to.file, hash.through(content, to.onBytes), to.mode);
   if (!hash.is(ref)) return false;
-  if (!(await holdsBlob(to.file, ref, deps.signal))) throw notAsWritten(to.file);
+  if (!(await fileMatchesBlob(to.file, ref, deps.signal))) throw createReadBackError(to.file);
   return true;
 }
 
-export async function holdsBlob(file: string, { blob }: BlobRef, signal: AbortSignal): Promise<boolean> {
-  return manifestId((await hashFile(file, signal)).manifest) === blob;
+export async function fileMatchesBlob(file: string, { blob }: BlobRef, signal: AbortSignal): Promise<boolean> {
+  return computeBlobId((await hashFile(file, signal)).manifest) === blob;
 }
 
 /** Creates the error for a file that differs when read back. It has the code EIO, like a disk failure. */
-export function notAsWritten(file: string): Error {
+export function createReadBackError(file: string): Error {
   return Object.assign(new Error(`${file} had different content when it was read back`), { code: 'EIO' });
 }
 
 /** Returns a callback that accumulates processed bytes and reports the progress of one phase. */
-export function meter({ progress }: Pick<BackupDeps, 'progress'>, doing: string, total: number) {
+export function createProgressCounter({ progress }: Pick<BackupDeps, 'progress'>, doing: string, total: number) {
   let done = 0;
   progress(doing, 0, total);
   return (bytes: number): void => {

@@ -5,46 +5,50 @@
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type BackupDeps, piecesIn, ReadFailure } from './copying.js';
+import { type BackupDeps, BackupReadError, readFileInPieces } from './copying.js';
 import { backupErrors } from './errors.js';
-import { isLeftOut } from './layout.js';
-import { type Begin, inPool } from './pool.js';
-import { type Entry, FILE_PIECE_BYTES, type FileEntry, hashOf } from './snapshot.js';
-import type { Target } from './target.js';
+import { isSkippedByBackupWalk } from './layout.js';
+import { type SubmitPoolTask, withTaskPool } from './pool.js';
+import { type BackupEntry, type BackupFileEntry, blake3Hex, FILE_PIECE_BYTES } from './snapshot.js';
+import type { BackupTarget } from './target.js';
 
-export type Entries = Map<string, Entry>;
+export type BackupEntriesByPath = Map<string, BackupEntry>;
 
 const ENTRIES_MAX = 2_000_000;
 /** Files changed this recently get no change stamp, because coarse timestamps could hide a second change. */
 const TIMESTAMP_GRANULARITY_MS = 2000;
 
-export interface Walk {
+export interface BackupWalkOptions {
   root: string;
   /** The folders to walk, relative to `root`. An empty string means `root` itself. */
   from: readonly string[];
   /** Entries from an earlier walk or backup, used to skip unchanged files. */
-  known: ReadonlyMap<string, Entry>;
+  known: ReadonlyMap<string, BackupEntry>;
   onBytes: (bytes: number) => void;
 }
 
 /**
  * Copies a folder's files to the backup and returns their entries. Skips sockets, pipes, devices and files deleted
  * meanwhile.
- * @throws `ReadFailure`
+ * @throws `BackupReadError`
  */
-export async function walkFolder(deps: BackupDeps, target: Target, walk: Walk): Promise<Entries> {
-  const entries: Entries = new Map();
+export async function backUpFolderFiles(
+  deps: BackupDeps,
+  target: BackupTarget,
+  walk: BackupWalkOptions,
+): Promise<BackupEntriesByPath> {
+  const entries: BackupEntriesByPath = new Map();
   let count = 0;
-  const visit = async (begin: Begin, folder: string): Promise<void> => {
+  const visit = async (begin: SubmitPoolTask, folder: string): Promise<void> => {
     const here = join(walk.root, folder);
     for (const name of (await ignoreMissing(here, readdir(here))) ?? []) {
       const path = folder === '' ? name : `${folder}/${name}`;
       const file = join(walk.root, path);
-      if (isLeftOut(path)) continue;
+      if (isSkippedByBackupWalk(path)) continue;
       const found = await ignoreMissing(file, lstat(file, { bigint: true }));
       if (found === undefined) {
         if (name.includes('\ufffd'))
-          throw new ReadFailure(file, new Error('the file name is not valid UTF-8, so the file must be renamed'));
+          throw new BackupReadError(file, new Error('the file name is not valid UTF-8, so the file must be renamed'));
         continue;
       }
       count += 1;
@@ -57,54 +61,57 @@ export async function walkFolder(deps: BackupDeps, target: Target, walk: Walk): 
         if (to !== undefined) entries.set(path, { is: 'link', to });
       } else if (found.isFile()) {
         await begin(async () => {
-          const entry = await saveFile(deps, target, { file, found, known: walk.known.get(path) }, walk.onBytes);
+          const entry = await backUpFile(deps, target, { file, found, known: walk.known.get(path) }, walk.onBytes);
           if (entry !== undefined) entries.set(path, entry);
         });
       }
     }
   };
-  await inPool(deps.signal, async (begin) => {
+  await withTaskPool(deps.signal, async (begin) => {
     for (const folder of walk.from) await visit(begin, folder);
   });
   return entries;
 }
 
 /** Copies a file to the backup unless it is unchanged. Returns its entry, or undefined if the file was deleted. */
-export async function saveFile(
+export async function backUpFile(
   { clock, signal }: Pick<BackupDeps, 'clock' | 'signal'>,
-  target: Target,
-  { file, found, known }: { file: string; found: BigIntStats; known?: Entry | undefined },
+  target: BackupTarget,
+  { file, found, known }: { file: string; found: BigIntStats; known?: BackupEntry | undefined },
   onBytes: (bytes: number) => void,
-): Promise<FileEntry | undefined> {
+): Promise<BackupFileEntry | undefined> {
   const stamp = [found.ino, found.size, found.mtimeNs, found.ctimeNs].join(':');
   if (known?.is === 'file' && known.stamp === stamp && (await hasAll(target, known.pieces))) return known;
   const isFresh = clock.now() - Number(found.ctimeMs) < TIMESTAMP_GRANULARITY_MS;
   const pieces: string[] = [];
   let size = 0;
   try {
-    for await (const piece of piecesIn(file, FILE_PIECE_BYTES)) {
+    for await (const piece of readFileInPieces(file, FILE_PIECE_BYTES)) {
       signal.throwIfAborted();
-      const hash = hashOf(piece);
+      const hash = blake3Hex(piece);
       await target.putPiece(hash, piece);
       pieces.push(hash);
       size += piece.length;
       onBytes(piece.length);
     }
   } catch (error) {
-    if (error instanceof ReadFailure && error.errno === 'ENOENT') return undefined;
+    if (error instanceof BackupReadError && error.errno === 'ENOENT') return undefined;
     throw error;
   }
   return { is: 'file', mode: modeOf(found), size, mtimeMs: Number(found.mtimeMs), stamp: isFresh ? '' : stamp, pieces };
 }
 
 /** Returns the paths whose content differs between two folder walks. */
-export function changesBetween(before: ReadonlyMap<string, Entry>, after: ReadonlyMap<string, Entry>): string[] {
-  const contentOf = (entry: Entry | undefined) => JSON.stringify(entry?.is === 'file' ? entry.pieces : entry);
+export function listChangedPaths(
+  before: ReadonlyMap<string, BackupEntry>,
+  after: ReadonlyMap<string, BackupEntry>,
+): string[] {
+  const contentOf = (entry: BackupEntry | undefined) => JSON.stringify(entry?.is === 'file' ? entry.pieces : entry);
   const changed = [...after].filter(([path, entry]) => contentOf(entry) !== contentOf(before.get(path)));
   return [...changed.map(([path]) => path), ...[...before.keys()].filter((path) => !after.has(path))];
 }
 
-async function hasAll(target: Target, pieces: readonly string[]): Promise<boolean> {
+async function hasAll(target: BackupTarget, pieces: readonly string[]): Promise<boolean> {
   for (const hash of pieces) if (!(await target.hasPiece(hash))) return false;
   return true;
 }
@@ -115,7 +122,7 @@ function modeOf({ mode }: BigIntStats): number {
 
 function ignoreMissing<T>(file: string, operation: Promise<T>): Promise<T | undefined> {
   return operation.catch((cause: unknown) => {
-    const failure = new ReadFailure(file, cause);
+    const failure = new BackupReadError(file, cause);
     if (failure.errno === 'ENOENT' || failure.errno === 'ENOTDIR') return undefined;
     throw failure;
   });

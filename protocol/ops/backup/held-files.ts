@@ -5,8 +5,8 @@
 import { constants, copyFileSync, linkSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { copyFile, link, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from '../../blobs/disk.js';
-import { HOLD_FOLDER, UNDER_WAY } from './layout.js';
+import { getErrnoCode } from '../../blobs/disk.js';
+import { PENDING_UPLOAD_FOLDERS, PINNED_UPLOADS_FOLDER } from './layout.js';
 
 /** Flag for the copy that is used where hard links fail, such as across file systems. */
 const COPY = constants.COPYFILE_FICLONE;
@@ -15,30 +15,31 @@ const COPY = constants.COPYFILE_FICLONE;
  * Calls `atMoment` and hard-links the upload files that exist at that instant. Most are linked asynchronously
  * beforehand. The rest are linked in the same tick, so no job can delete a file that the store snapshot refers to.
  */
-export async function holdFiles(folder: string, signal: AbortSignal, atMoment: () => void): Promise<void> {
-  const pathsOf = (path: string) => [join(folder, path), join(folder, HOLD_FOLDER, path)] as const;
-  for (const place of UNDER_WAY) mkdirSync(join(folder, HOLD_FOLDER, place), { recursive: true, mode: 0o700 });
+export async function pinUploadFiles(folder: string, signal: AbortSignal, atMoment: () => void): Promise<void> {
+  const pathsOf = (path: string) => [join(folder, path), join(folder, PINNED_UPLOADS_FOLDER, path)] as const;
+  for (const place of PENDING_UPLOAD_FOLDERS)
+    mkdirSync(join(folder, PINNED_UPLOADS_FOLDER, place), { recursive: true, mode: 0o700 });
   const early = new Set<string>();
-  for (const path of UNDER_WAY.flatMap((place) => filesIn(folder, place))) {
+  for (const path of PENDING_UPLOAD_FOLDERS.flatMap((place) => filesIn(folder, place))) {
     signal.throwIfAborted();
     await link(...pathsOf(path))
       .catch(() => copyFile(...pathsOf(path), COPY))
       .then(() => early.add(path), ignoreMissing);
   }
   atMoment();
-  for (const place of UNDER_WAY) {
+  for (const place of PENDING_UPLOAD_FOLDERS) {
     for (const path of filesIn(folder, place)) if (!early.delete(path)) holdNow(...pathsOf(path));
   }
   for (const gone of early) await rm(pathsOf(gone)[1], { force: true });
 }
 
-export function releaseFiles(folder: string): Promise<void> {
-  return rm(join(folder, HOLD_FOLDER), { recursive: true, force: true });
+export function unpinUploadFiles(folder: string): Promise<void> {
+  return rm(join(folder, PINNED_UPLOADS_FOLDER), { recursive: true, force: true });
 }
 
 /** Removes hard links left by a process that was killed during a backup. */
-export function releaseLeftovers(folder: string): void {
-  rmSync(join(folder, HOLD_FOLDER), { recursive: true, force: true });
+export function removeStaleUploadPins(folder: string): void {
+  rmSync(join(folder, PINNED_UPLOADS_FOLDER), { recursive: true, force: true });
 }
 
 function holdNow(file: string, name: string): void {
@@ -64,5 +65,5 @@ function filesIn(folder: string, place: string): string[] {
 }
 
 function ignoreMissing(error: unknown): void {
-  if (errnoOf(error) !== 'ENOENT') throw error;
+  if (getErrnoCode(error) !== 'ENOENT') throw error;
 }

@@ -12,12 +12,12 @@ import { mkdir, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { sleep } from '../../runtime/clock.js';
-import { isAlive, processStart } from '../../runtime/data-folder.js';
+import { getProcessStartTime, isLockOwnerAlive } from '../../runtime/data-folder.js';
 import { randomHex } from '../../runtime/random.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
 
-export const LOCKS = 'locks';
+export const BACKUP_LOCKS_FOLDER = 'locks';
 const TOUCH_EVERY_MS = 60_000;
 const STALE_MS = 10 * 60_000;
 /** Attempts to acquire the lock. Two simultaneous processes both back off, and retry after a random delay. */
@@ -25,7 +25,7 @@ const ATTEMPTS_MAX = 3;
 const PAUSE_MS_MAX = 100;
 const NAME = /^(read|write)-([0-9a-f]+)-([1-9]\d*)-(\w+)-[0-9a-f]+$/;
 
-export interface Lock {
+export interface BackupLock {
   /** Owner of the files that this process creates in the locked folder. */
   uid: number;
   /**
@@ -42,10 +42,17 @@ type LockDeps = Pick<BackupDeps, 'clock' | 'random' | 'signal'>;
  * Locks a folder for reading or writing. `shown` is the path used in messages.
  * @throws `backup/locked`
  */
-export async function takeLock(deps: LockDeps, folder: string, use: 'read' | 'write', shown = folder): Promise<Lock> {
+export async function acquireBackupLock(
+  deps: LockDeps,
+  folder: string,
+  use: 'read' | 'write',
+  shown = folder,
+): Promise<BackupLock> {
   const { clock, random, signal } = deps;
-  const locks = join(folder, LOCKS);
-  const name = [use, getMachineId(), process.pid, processStart(process.pid) ?? 'x', randomHex(random, 4)].join('-');
+  const locks = join(folder, BACKUP_LOCKS_FOLDER);
+  const name = [use, getMachineId(), process.pid, getProcessStartTime(process.pid) ?? 'x', randomHex(random, 4)].join(
+    '-',
+  );
   const file = join(locks, name);
   await mkdir(locks, { recursive: true, mode: 0o700 });
   for (let attempt = 1; ; attempt++) {
@@ -89,7 +96,7 @@ async function findConflictingLock(locks: string, own: string): Promise<{ pid: n
     const touched = await stat(join(locks, name)).catch(() => undefined);
     if (touched === undefined) continue;
     const isHere = from === getMachineId();
-    const counts = isHere ? isAlive({ pid: Number(pid), started }) : nowMs - touched.mtimeMs < STALE_MS;
+    const counts = isHere ? isLockOwnerAlive({ pid: Number(pid), started }) : nowMs - touched.mtimeMs < STALE_MS;
     if (counts) return { pid: Number(pid), where: isHere ? '' : ' on another machine' };
     await rm(join(locks, name), { force: true });
   }

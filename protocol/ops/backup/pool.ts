@@ -4,15 +4,15 @@
  */
 
 /** Submits a task to the pool. Resolves when the task has started, and rejects if an earlier task has failed. */
-export type Begin = (work: () => Promise<void>) => Promise<void>;
+export type SubmitPoolTask = (work: () => Promise<void>) => Promise<void>;
 
 const CONCURRENCY = 8;
 
 /** Runs the tasks that `feed` submits. Settles only after all of them have finished, even on failure. */
-export async function inPool<T>(signal: AbortSignal, feed: (begin: Begin) => Promise<T>): Promise<T> {
+export async function withTaskPool<T>(signal: AbortSignal, feed: (begin: SubmitPoolTask) => Promise<T>): Promise<T> {
   const running = new Set<Promise<void>>();
   const failures: unknown[] = [];
-  const begin: Begin = async (work) => {
+  const begin: SubmitPoolTask = async (work) => {
     while (running.size >= CONCURRENCY) await Promise.race(running);
     signal.throwIfAborted();
     if (failures.length > 0) throw failures[0];

@@ -6,17 +6,17 @@ import { lstat, rm } from 'node:fs/promises';
 import { isBlobId } from '../../blobs/manifest.js';
 import { isDomainError } from '../../runtime/errors.js';
 import { syncPath } from '../../runtime/folders.js';
-import { type BackupDeps, meter } from './copying.js';
+import { type BackupDeps, createProgressCounter } from './copying.js';
 import { backupErrors } from './errors.js';
-import { Needs } from './needs.js';
-import { inPool } from './pool.js';
-import { type Amount, toRemove } from './snapshot.js';
-import { AREAS, namesIn, type Target } from './target.js';
+import { withTaskPool } from './pool.js';
+import { ReferencedBackupFiles } from './referenced-files.js';
+import { type FileCountAndSize, selectSnapshotsToPrune } from './snapshot.js';
+import { BACKUP_CONTENT_FOLDERS, type BackupTarget, readdirOrEmpty } from './target.js';
 
-export interface Pruned {
+export interface BackupPruneResult {
   removed: number[];
   kept: number[];
-  freed: Amount;
+  freed: FileCountAndSize;
 }
 
 /** Whether a file name is one that backups create. Other files are never removed. */
@@ -26,11 +26,11 @@ const isBackupFileName = (name: string) => isBlobId(name) || /^[0-9a-f]{64}$/.te
  * Keeps the newest `keep` snapshots and deletes all other data. `target` must be locked for writing.
  * @throws `backup/not-pruned`
  */
-export async function prune(deps: BackupDeps, target: Target, keep: number): Promise<Pruned> {
+export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep: number): Promise<BackupPruneResult> {
   const ids = await target.ids();
-  const removed = toRemove(ids, keep);
+  const removed = selectSnapshotsToPrune(ids, keep);
   const kept = ids.slice(removed.length);
-  const referenced = new Needs(target, deps.signal);
+  const referenced = new ReferencedBackupFiles(target, deps.signal);
   for (const id of kept) {
     const reason = await target.snapshot(id).then(
       (snapshot) => referenced.add(snapshot),
@@ -44,13 +44,13 @@ export async function prune(deps: BackupDeps, target: Target, keep: number): Pro
   for (const id of removed) await rm(target.snapshotFile(id));
   if (removed.length > 0) await syncPath(target.file('snapshots'));
 
-  const freed: Amount = { files: 0, bytes: 0 };
-  const onBytes = meter(deps, 'removing unreferenced files', 0);
-  await inPool(deps.signal, async (begin) => {
-    for (const area of AREAS) {
-      for (const fan of (await namesIn(target.file(area))).filter(({ length }) => length === 2)) {
+  const freed: FileCountAndSize = { files: 0, bytes: 0 };
+  const onBytes = createProgressCounter(deps, 'removing unreferenced files', 0);
+  await withTaskPool(deps.signal, async (begin) => {
+    for (const area of BACKUP_CONTENT_FOLDERS) {
+      for (const fan of (await readdirOrEmpty(target.file(area))).filter(({ length }) => length === 2)) {
         await target.assertHeld();
-        for (const name of await namesIn(target.file(area, fan))) {
+        for (const name of await readdirOrEmpty(target.file(area, fan))) {
           if (referenced.all.has(name) || !isBackupFileName(name)) continue;
           await begin(async () => {
             const file = target.file(area, fan, name);

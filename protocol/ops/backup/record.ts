@@ -6,36 +6,43 @@ import { existsSync, lchownSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../../runtime/data-folder.js';
-import { inDate } from '../../runtime/text/amounts.js';
-import { LAST_BACKUP_FILE, RESTORED_FILE } from './layout.js';
+import { formatUtcDateTime } from '../../runtime/text/amounts.js';
+import { LAST_BACKUP_FILE, RESTORE_RECORD_FILE } from './layout.js';
 
 /** A timestamp in ms since 1970, up to the largest value that `Date` accepts. */
-export const momentSchema = z.number().int().nonnegative().max(8.64e15);
-const lastBackup = z.object({ takenAt: momentSchema.optional(), targets: z.array(z.string()).optional() });
+export const backupTimestampSchema = z.number().int().nonnegative().max(8.64e15);
+const lastBackup = z.object({ takenAt: backupTimestampSchema.optional(), targets: z.array(z.string()).optional() });
 const TARGETS_MAX = 100;
-const restored = z.object({ snapshot: z.number().int(), takenAt: momentSchema, restoredAt: momentSchema });
+const restored = z.object({
+  snapshot: z.number().int(),
+  takenAt: backupTimestampSchema,
+  restoredAt: backupTimestampSchema,
+});
 
-export type RestoredFrom = z.output<typeof restored>;
+export type BackupRestoreRecord = z.output<typeof restored>;
 
 export interface BackupStatus {
   /** Snapshot time of the last successful backup in ms since 1970, or null if there is none. */
   lastBackupAt: number | null;
   /** The snapshot that this folder was restored from, or null if `restore` did not create it. */
-  restoredFrom: RestoredFrom | null;
+  restoredFrom: BackupRestoreRecord | null;
 }
 
-export function backupStatus(folder: string): BackupStatus {
+export function readBackupStatus(folder: string): BackupStatus {
   return {
     lastBackupAt: readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.takenAt ?? null,
-    restoredFrom: readRecord(folder, RESTORED_FILE, restored) ?? null,
+    restoredFrom: readRecord(folder, RESTORE_RECORD_FILE, restored) ?? null,
   };
 }
 
-export function backupText({ lastBackupAt, restoredFrom }: BackupStatus): string[] {
-  const lines = [`Last backup: ${lastBackupAt === null ? 'none' : inDate(lastBackupAt)}`];
+export function formatBackupStatus({ lastBackupAt, restoredFrom }: BackupStatus): string[] {
+  const lines = [`Last backup: ${lastBackupAt === null ? 'none' : formatUtcDateTime(lastBackupAt)}`];
   if (restoredFrom === null) return lines;
   const { snapshot, takenAt, restoredAt } = restoredFrom;
-  return [...lines, `Restored on ${inDate(restoredAt)} from the backup of ${inDate(takenAt)} (snapshot ${snapshot})`];
+  return [
+    ...lines,
+    `Restored on ${formatUtcDateTime(restoredAt)} from the backup of ${formatUtcDateTime(takenAt)} (snapshot ${snapshot})`,
+  ];
 }
 
 export function recordBackup(folder: string, takenAt: number): void {
@@ -43,14 +50,14 @@ export function recordBackup(folder: string, takenAt: number): void {
 }
 
 /** Returns the folders that hold backups of this data folder. A node hides them from its jobs. */
-export function backupTargets(folder: string): string[] {
+export function readBackupTargets(folder: string): string[] {
   // This function runs for every job, and an existence check is cheaper than a failed read.
   if (!existsSync(join(folder, LAST_BACKUP_FILE))) return [];
   return readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.targets ?? [];
 }
 
 export function recordBackupTarget(folder: string, target: string): void {
-  const known = backupTargets(folder);
+  const known = readBackupTargets(folder);
   if (!known.includes(target)) updateLastBackup(folder, { targets: [...known, target].slice(-TARGETS_MAX) });
 }
 
@@ -63,8 +70,8 @@ function updateLastBackup(folder: string, change: z.output<typeof lastBackup>): 
   lchownSync(join(folder, LAST_BACKUP_FILE), uid, gid);
 }
 
-export function recordRestore(folder: string, from: RestoredFrom): void {
-  writeDurably(folder, RESTORED_FILE, `${JSON.stringify(from)}\n`);
+export function recordRestore(folder: string, from: BackupRestoreRecord): void {
+  writeDurably(folder, RESTORE_RECORD_FILE, `${JSON.stringify(from)}\n`);
   recordBackup(folder, from.takenAt);
 }
 

@@ -5,38 +5,44 @@
 import { chmod, mkdir, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
-import { errnoOf } from '../../blobs/disk.js';
-import { noteBlobFolder, SUBFOLDER_PREFIX, shareErrors } from '../../blobs/shared-folder.js';
+import { getErrnoCode } from '../../blobs/disk.js';
+import { NODE_SUBFOLDER_PREFIX, recordBlobFolder, sharedFolderErrors } from '../../blobs/shared-folder.js';
 import { DataFolder, FOLDER_FORMAT, folderErrors, writeDurably } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { syncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
-import { STORE, writeStoreFormat } from '../../runtime/store/migrations/store-format.js';
-import { createStoreFrom } from '../../runtime/store/store-snapshots.js';
-import { inBytes, inDate } from '../../runtime/text/amounts.js';
+import { STORE_FOLDER_NAME, writeStoreFormat } from '../../runtime/store/migrations/store-format.js';
+import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
+import { formatBytes, formatUtcDateTime } from '../../runtime/text/amounts.js';
 import { CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../../wire/limits.js';
 import {
+  type BackupDamage,
   type BackupDeps,
-  type Damage,
-  holdsBlob,
-  isFull,
-  meter,
-  piecesIn,
-  ReadFailure,
-  WRONG_BYTES,
+  BackupReadError,
+  CHECKSUM_MISMATCH_REASON,
+  createProgressCounter,
+  fileMatchesBlob,
+  isCausedByFullDisk,
+  readFileInPieces,
   writeBlob,
   writeSynced,
 } from './copying.js';
 import { backupErrors } from './errors.js';
-import { NewFolder, settleTree } from './new-folder.js';
-import { inPool } from './pool.js';
+import { withTaskPool } from './pool.js';
 import { recordBackupTarget, recordRestore } from './record.js';
-import { bytesOfRow } from './rows.js';
-import { bytesOf, type FileEntry, type Snapshot } from './snapshot.js';
-import { blobsOf, entriesOf, lackingOf, pagesOf, TABLE_NAMES } from './tables.js';
-import { refuseNested } from './take.js';
-import type { Target } from './target.js';
-import { damageIn } from './verify.js';
+import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
+import { getEncodedRowSize } from './rows.js';
+import { type BackupFileEntry, type BackupSnapshot, getSnapshotSize } from './snapshot.js';
+import {
+  readSnapshotBlobRefs,
+  readSnapshotFileEntries,
+  readSnapshotTableRows,
+  readUncopiedBlobs,
+  SNAPSHOT_TABLE_LABELS,
+} from './tables.js';
+import { assertPathsNotNested } from './take.js';
+import type { BackupTarget } from './target.js';
+import { extractBackupDamage } from './verify.js';
 
 /**
  * Matches key and configuration files. They are never skipped, because the server would not start correctly without
@@ -56,15 +62,19 @@ export interface RestoreOptions {
   skipDamaged?: boolean | undefined;
 }
 
-export interface Restored {
+export interface BackupRestoreResult {
   folder: string;
-  snapshot: Snapshot;
+  snapshot: BackupSnapshot;
   /** Files that were not restored, because the backup lacked them or they were damaged. */
-  leftOut: Damage[];
+  leftOut: BackupDamage[];
   notes: string[];
 }
 
-export async function restore(deps: BackupDeps, target: Target, options: RestoreOptions): Promise<Restored> {
+export async function restoreBackup(
+  deps: BackupDeps,
+  target: BackupTarget,
+  options: RestoreOptions,
+): Promise<BackupRestoreResult> {
   const snapshot = await target.snapshot(await target.choose(options.snapshot));
   const found = Math.max(snapshot.folder.format, snapshot.storeFormat ?? 0);
   if (found > FOLDER_FORMAT) {
@@ -74,28 +84,28 @@ export async function restore(deps: BackupDeps, target: Target, options: Restore
   if (options.skipBucket && snapshot.bucket === 'none') throw backupErrors('no-bucket');
   const { sharedFolder } = options;
   if (sharedFolder !== undefined && !(await stat(sharedFolder).catch(() => undefined))?.isDirectory()) {
-    throw shareErrors('missing', { folder: sharedFolder });
+    throw sharedFolderErrors('missing', { folder: sharedFolder });
   }
-  await refuseNested(options.folder, target.path);
+  await assertPathsNotNested(options.folder, target.path);
   if (sharedFolder !== undefined) refuseShareInside(sharedFolder, options.folder);
-  let folder: NewFolder | undefined;
+  let folder: RestoreDestination | undefined;
   try {
-    folder = await NewFolder.take(deps, options.folder);
+    folder = await RestoreDestination.take(deps, options.folder);
     return await new Restore(deps, target, snapshot, folder, options).run();
   } catch (error) {
     // Ignore cleanup errors: a partial folder cannot be started, and the next restore removes it.
     await folder?.abandon().catch(() => {});
     const path = resolve(options.folder);
-    if (isFull(error))
-      throw backupErrors('no-room', { folder: path, needed: inBytes(bytesOf(snapshot)) }, { cause: error });
-    if (isDomainError(error) || errnoOf(error) === undefined) throw error;
+    if (isCausedByFullDisk(error))
+      throw backupErrors('no-room', { folder: path, needed: formatBytes(getSnapshotSize(snapshot)) }, { cause: error });
+    if (isDomainError(error) || getErrnoCode(error) === undefined) throw error;
     throw folderErrors('unwritable', { folder: path, reason: describeError(error) }, { cause: error });
   }
 }
 
 function refuseShareInside(sharedFolder: string, folder: string): void {
   if (`${resolve(sharedFolder)}/`.startsWith(`${resolve(folder)}/`)) {
-    throw shareErrors('in-data-folder', { folder: sharedFolder });
+    throw sharedFolderErrors('in-data-folder', { folder: sharedFolder });
   }
 }
 
@@ -110,33 +120,33 @@ function runningOn(folder: string) {
 }
 
 class Restore {
-  private readonly leftOut: Damage[] = [];
+  private readonly leftOut: BackupDamage[] = [];
 
   constructor(
     private readonly deps: BackupDeps,
-    private readonly target: Target,
-    private readonly snapshot: Snapshot,
-    private readonly folder: NewFolder,
+    private readonly target: BackupTarget,
+    private readonly snapshot: BackupSnapshot,
+    private readonly folder: RestoreDestination,
     private readonly options: RestoreOptions,
   ) {}
 
-  async run(): Promise<Restored> {
+  async run(): Promise<BackupRestoreResult> {
     const { deps, target, snapshot, folder } = this;
     const { sharedFolder, skipBucket } = this.options;
     // Fail early only if the data clearly cannot fit: the store is compressed, and the file system may compress the
     // rest.
     const atLeast = snapshot.files.bytes + (skipBucket || sharedFolder !== undefined ? 0 : snapshot.blobs.bytes);
     if (deps.disk.freeBytes(folder.path) < atLeast / 2) {
-      throw backupErrors('no-room', { folder: folder.path, needed: inBytes(atLeast) });
+      throw backupErrors('no-room', { folder: folder.path, needed: formatBytes(atLeast) });
     }
     await this.writeStore();
     const links = await this.writeFiles();
     if (sharedFolder !== undefined) {
-      const subfolder = resolve(sharedFolder, `${SUBFOLDER_PREFIX}${target.info.peerId}`);
+      const subfolder = resolve(sharedFolder, `${NODE_SUBFOLDER_PREFIX}${target.info.peerId}`);
       await this.writeBlobs(subfolder);
-      await settleTree(subfolder, folder.owner);
+      await chownAndSyncTree(subfolder, folder.owner);
       await syncPath(sharedFolder);
-      noteBlobFolder(folder.staging, subfolder);
+      recordBlobFolder(folder.staging, subfolder);
     } else if (!skipBucket) await this.writeBlobs(join(folder.staging, 'blobs'));
     await this.writeLinks(links);
     this.writeIdentity();
@@ -146,16 +156,16 @@ class Restore {
 
   private async writeStore(): Promise<void> {
     const { deps, target, snapshot } = this;
-    const onBytes = meter(deps, 'restoring the store', snapshot.tables.store.bytes);
+    const onBytes = createProgressCounter(deps, 'restoring the store', snapshot.tables.store.bytes);
     async function* pages() {
-      for await (const rows of pagesOf(target, snapshot.tables.store, TABLE_NAMES.store)) {
+      for await (const rows of readSnapshotTableRows(target, snapshot.tables.store, SNAPSHOT_TABLE_LABELS.store)) {
         deps.signal.throwIfAborted();
         yield rows;
-        onBytes(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
+        onBytes(rows.reduce((sum, row) => sum + getEncodedRowSize(row), 0));
       }
     }
-    const store = join(this.folder.staging, STORE);
-    await createStoreFrom(store, pages());
+    const store = join(this.folder.staging, STORE_FOLDER_NAME);
+    await createStoreFromRows(store, pages());
     if (snapshot.storeFormat !== undefined) writeStoreFormat(store, snapshot.storeFormat);
   }
 
@@ -165,10 +175,10 @@ class Restore {
    */
   private writeFiles(): Promise<[path: string, to: string][]> {
     const { deps, target, snapshot, folder } = this;
-    const onBytes = meter(deps, 'restoring keys, tools and other files', snapshot.files.bytes);
-    return inPool(deps.signal, async (begin) => {
+    const onBytes = createProgressCounter(deps, 'restoring keys, tools and other files', snapshot.files.bytes);
+    return withTaskPool(deps.signal, async (begin) => {
       const links: [string, string][] = [];
-      for await (const [path, entry] of entriesOf(target, snapshot.tables.files)) {
+      for await (const [path, entry] of readSnapshotFileEntries(target, snapshot.tables.files)) {
         const file = join(folder.staging, path);
         await mkdir(dirname(file), { recursive: true, mode: 0o700 });
         if (entry.is === 'link') links.push([path, entry.to]);
@@ -182,7 +192,7 @@ class Restore {
     });
   }
 
-  private async writeFile(path: string, entry: FileEntry, onBytes: (bytes: number) => void): Promise<void> {
+  private async writeFile(path: string, entry: BackupFileEntry, onBytes: (bytes: number) => void): Promise<void> {
     const { target } = this;
     const file = join(this.folder.staging, path);
     async function* content() {
@@ -205,15 +215,15 @@ class Restore {
 
   private async writeBlobs(blobs: string): Promise<void> {
     const { deps, target, snapshot } = this;
-    const lacking = await lackingOf(target, snapshot.tables.lacking);
-    const onBytes = meter(deps, 'restoring user files', snapshot.blobs.bytes);
+    const lacking = await readUncopiedBlobs(target, snapshot.tables.lacking);
+    const onBytes = createProgressCounter(deps, 'restoring user files', snapshot.blobs.bytes);
     await mkdir(join(blobs, 'tmp'), { recursive: true });
-    await inPool(deps.signal, async (begin) => {
-      for await (const ref of blobsOf(target, snapshot.tables.blobs)) {
+    await withTaskPool(deps.signal, async (begin) => {
+      for await (const ref of readSnapshotBlobRefs(target, snapshot.tables.blobs)) {
         await begin(async () => {
           const file = join(blobs, ref.blob.slice(-2), ref.blob);
           // The blob may already exist in a shared folder that survived the loss of the data folder.
-          if (await holdsBlob(file, ref, deps.signal).catch(() => false)) return onBytes(ref.size);
+          if (await fileMatchesBlob(file, ref, deps.signal).catch(() => false)) return onBytes(ref.size);
           const reason = lacking.get(ref.blob);
           // A later backup may have copied a blob that this snapshot lacks.
           if (reason !== undefined && !(await target.hasBlob(ref))) {
@@ -229,15 +239,15 @@ class Restore {
     const what = `the user's file ${ref.blob}`;
     const file = join(blobs, 'tmp', randomHex(deps.random, 12));
     try {
-      const content = piecesIn(target.fileOf('blobs', ref.blob), CHUNK_BYTES);
+      const content = readFileInPieces(target.fileOf('blobs', ref.blob), CHUNK_BYTES);
       if (!(await writeBlob(deps, ref, content, { file, mode: 0o444, onBytes })))
-        throw target.damage(what, WRONG_BYTES);
+        throw target.damage(what, CHECKSUM_MISMATCH_REASON);
       await chmod(file, 0o444);
       await mkdir(dirname(to), { recursive: true });
       await rename(file, to);
     } catch (error) {
       await rm(file, { force: true });
-      throw error instanceof ReadFailure ? target.readError(error, what) : error;
+      throw error instanceof BackupReadError ? target.readError(error, what) : error;
     }
   }
 
@@ -246,14 +256,14 @@ class Restore {
       await symlink(to, join(this.folder.staging, path)).catch((error: unknown) => {
         // The path can exist already: if `uploads` was a link to another disk, it was restored as a folder of pending
         // uploads.
-        if (errnoOf(error) !== 'EEXIST') throw error;
+        if (getErrnoCode(error) !== 'EEXIST') throw error;
       });
     }
   }
 
   /** Records a damaged file as skipped if `skipDamaged` is set, and throws otherwise. */
   private skipIfDamaged(error: unknown): void {
-    const damage = damageIn(error);
+    const damage = extractBackupDamage(error);
     if (!this.options.skipDamaged) throw backupErrors('damaged-file', { target: this.target.path, ...damage });
     this.leftOut.push(damage);
   }
@@ -283,7 +293,7 @@ class Restore {
     const notes: string[] = [];
     if (this.deps.clock.now() < takenAt - CLOCK_SKEW_MAX_MS) {
       notes.push(
-        `This machine's clock is earlier than the backup (${inDate(takenAt)}). Correct it before starting, or ids may be reused.`,
+        `This machine's clock is earlier than the backup (${formatUtcDateTime(takenAt)}). Correct it before starting, or ids may be reused.`,
       );
     }
     if (uid !== 0 && (await stat(folder.path)).uid === 0) {

@@ -12,22 +12,22 @@ const PIECE_BYTES_USUAL = 64 * 1024;
 const PIECE_BYTES_MAX = 1024 * 1024;
 const LENGTHS_BYTES = 8;
 
-export function bytesOfRow([key, value]: Row): number {
+export function getEncodedRowSize([key, value]: Row): number {
   return LENGTHS_BYTES + key.length + value.length;
 }
 
 /** Whether a piece should end after this row. `pieceBytes` is the piece's size including the row. */
-export function endsPiece(row: Row, pieceBytes: number): boolean {
+export function isPieceBoundary(row: Row, pieceBytes: number): boolean {
   if (pieceBytes >= PIECE_BYTES_MAX) return true;
   // The multiplication spreads the checksums of similar keys. A cryptographic hash would cost more than reading the
   // row.
   const chance = (Math.imul(crc32c(row[0]), 0x9e3779b1) >>> 0) / 2 ** 32;
-  return chance < bytesOfRow(row) / PIECE_BYTES_USUAL;
+  return chance < getEncodedRowSize(row) / PIECE_BYTES_USUAL;
 }
 
 /** Encodes each row as its key length and value length (4 bytes each, big-endian), followed by the key and value. */
-export function packRows(rows: readonly Row[]): Buffer {
-  const bytes = Buffer.allocUnsafe(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
+export function encodeBackupRows(rows: readonly Row[]): Buffer {
+  const bytes = Buffer.allocUnsafe(rows.reduce((sum, row) => sum + getEncodedRowSize(row), 0));
   let at = 0;
   for (const row of rows) {
     const [key, value] = row;
@@ -35,13 +35,13 @@ export function packRows(rows: readonly Row[]): Buffer {
     bytes.writeUInt32BE(value.length, at + 4);
     bytes.set(key, at + LENGTHS_BYTES);
     bytes.set(value, at + LENGTHS_BYTES + key.length);
-    at += bytesOfRow(row);
+    at += getEncodedRowSize(row);
   }
   return bytes;
 }
 
 /** Decodes rows as views into `bytes`. Returns undefined if the last row is truncated. */
-export function unpackRows(bytes: Buffer): Row[] | undefined {
+export function decodeBackupRows(bytes: Buffer): Row[] | undefined {
   const rows: Row[] = [];
   for (let at = 0; at < bytes.length; ) {
     const keyAt = at + LENGTHS_BYTES;

@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { callControl, controlErrors } from '../../runtime/control.js';
 import { isDomainError } from '../../runtime/errors.js';
-import { orAborted, within } from '../../runtime/waiting/deadline.js';
-import { Limit } from '../../runtime/waiting/limit.js';
+import { raceWithAbortSignal, within } from '../../runtime/waiting/deadline.js';
+import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
-import { HOLD_FOLDER } from './layout.js';
-import { momentSchema } from './record.js';
-import { unpackRows } from './rows.js';
-import { SILENCE_MS_MAX } from './service.js';
-import { inRanges, type Source } from './source.js';
+import { PINNED_UPLOADS_FOLDER } from './layout.js';
+import { backupTimestampSchema } from './record.js';
+import { decodeBackupRows } from './rows.js';
+import { BACKUP_IDLE_MS_MAX } from './service.js';
+import { type BackupSource, readInRanges } from './source.js';
 
 const RESPONSE_TIMEOUT_MS = 5 * 60_000;
 const END_MS = 30_000;
@@ -26,7 +26,10 @@ const unexpected = () => controlErrors('malformed', { reason: 'an unexpected res
  * Opens a backup session with the server that is running on `folder`.
  * @throws `backup/under-way`, `backup/broken-off`, `backup/older-process`
  */
-export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, folder: string): Promise<Source> {
+export async function openOnlineBackupSource(
+  deps: Pick<BackupDeps, 'clock' | 'signal'>,
+  folder: string,
+): Promise<BackupSource> {
   const { clock } = deps;
   const abortedError = (reason: string) => backupErrors('broken-off', { folder, reason });
   const translateError = (error: unknown) => {
@@ -35,9 +38,9 @@ export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, 
     const hasEnded = isDomainError(error, 'control/broken') || isDomainError(error, 'control/not-running');
     return hasEnded ? abortedError('the server process has exited') : error;
   };
-  const withTimeout = <T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>) =>
+  const awaitResponse = <T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>) =>
     within(clock, ms, signal, (limit) =>
-      orAborted(work, limit, () =>
+      raceWithAbortSignal(work, limit, () =>
         signal?.aborted ? signal.reason : abortedError('the server process is not responding'),
       ),
     );
@@ -51,23 +54,23 @@ export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, 
         reject(error);
       });
   });
-  const { session, hasBucket } = parseResponse(opened, await withTimeout(RESPONSE_TIMEOUT_MS, deps.signal, first));
+  const { session, hasBucket } = parseResponse(opened, await awaitResponse(RESPONSE_TIMEOUT_MS, deps.signal, first));
   const send = (command: string, args: object = {}) =>
     callControl(folder, command, { session, ...args }).catch((error: unknown) => Promise.reject(translateError(error)));
-  const semaphore = new Limit(CONCURRENT_REQUESTS_MAX);
+  const semaphore = new Semaphore(CONCURRENT_REQUESTS_MAX);
   const request = <T>(schema: z.ZodType<T>, command: string, args?: object) =>
     semaphore.run(async () =>
-      parseResponse(schema, await withTimeout(RESPONSE_TIMEOUT_MS, deps.signal, send(command, args))),
+      parseResponse(schema, await awaitResponse(RESPONSE_TIMEOUT_MS, deps.signal, send(command, args))),
     );
   // Ignore keep-alive errors: the session's own connection reports it if the server exits.
-  const cancel = clock.every(SILENCE_MS_MAX / 10, () => void send('backup-alive').catch(() => {}));
+  const cancel = clock.every(BACKUP_IDLE_MS_MAX / 10, () => void send('backup-alive').catch(() => {}));
 
   return {
     isRunning: true,
     signal: closed.signal,
     freeze: async () => {
-      const { takenAt } = await request(z.object({ takenAt: momentSchema }), 'backup-moment');
-      return { takenAt, underWay: join(folder, HOLD_FOLDER) };
+      const { takenAt } = await request(z.object({ takenAt: backupTimestampSchema }), 'backup-moment');
+      return { takenAt, underWay: join(folder, PINNED_UPLOADS_FOLDER) };
     },
     rows: async () => {
       const parts: Buffer[] = [];
@@ -76,18 +79,21 @@ export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, 
         parts.push(page.bytes);
         isWhole = page.isWhole;
       }
-      const rows = unpackRows(Buffer.concat(parts));
+      const rows = decodeBackupRows(Buffer.concat(parts));
       if (rows === undefined) throw unexpected();
       return rows;
     },
     fromBucket: hasBucket
       ? ({ blob, size }) =>
-          inRanges(size, async (range) => (await request(z.object({ bytes }), 'backup-blob', { blob, ...range })).bytes)
+          readInRanges(
+            size,
+            async (range) => (await request(z.object({ bytes }), 'backup-blob', { blob, ...range })).bytes,
+          )
       : undefined,
     confirm: async () => void (await request(z.unknown(), 'backup-alive')),
     close: async (isGood) => {
       cancel();
-      await withTimeout(END_MS, undefined, send('backup-end', { isGood }));
+      await awaitResponse(END_MS, undefined, send('backup-end', { isGood }));
     },
   };
 }

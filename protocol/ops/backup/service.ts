@@ -13,24 +13,24 @@ import type { DataFolder } from '../../runtime/data-folder.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import type { Store } from '../../runtime/store/store.js';
 import type { StoreSnapshot } from '../../runtime/store/store-snapshots.js';
-import { check, sentenceOf } from '../../runtime/text/schema-words.js';
-import { Limit } from '../../runtime/waiting/limit.js';
+import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
+import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { backupErrors } from './errors.js';
-import { holdFiles, releaseFiles, releaseLeftovers } from './held-files.js';
-import { momentSchema, recordBackup } from './record.js';
-import { packRows } from './rows.js';
-import { blobIdSchema, sizeSchema } from './snapshot.js';
+import { pinUploadFiles, removeStaleUploadPins, unpinUploadFiles } from './held-files.js';
+import { backupTimestampSchema, recordBackup } from './record.js';
+import { encodeBackupRows } from './rows.js';
+import { backupBlobSizeSchema, blobIdSchema } from './snapshot.js';
 
-export const RANGE_BYTES_MAX = 4 * 2 ** 20;
+export const BACKUP_RANGE_BYTES_MAX = 4 * 2 ** 20;
 /** Maximum bytes of rows per response, so that user requests are served between pages. */
 const PAGE_BYTES_MAX = 2 ** 20;
 /** Idle timeout of a backup session, so that a suspended command cannot block blob deletion indefinitely. */
-export const SILENCE_MS_MAX = 10 * 60_000;
+export const BACKUP_IDLE_MS_MAX = 10 * 60_000;
 
 const inSession = z.object({ session: z.string().max(64) });
 const blobArgs = inSession
-  .extend({ blob: blobIdSchema, start: sizeSchema, end: sizeSchema })
-  .refine(({ start, end }) => end - start <= RANGE_BYTES_MAX, 'asks for too many bytes');
+  .extend({ blob: blobIdSchema, start: backupBlobSizeSchema, end: backupBlobSizeSchema })
+  .refine(({ start, end }) => end - start <= BACKUP_RANGE_BYTES_MAX, 'asks for too many bytes');
 const endArgs = inSession.extend({ isGood: z.boolean() });
 
 export interface BackupServiceDeps {
@@ -41,11 +41,11 @@ export interface BackupServiceDeps {
   log: Logger;
 }
 
-export function backupCommands(deps: BackupServiceDeps): Record<string, ControlHandler> {
+export function createBackupHandlers(deps: BackupServiceDeps): Record<string, ControlHandler> {
   const folder = deps.folder.path;
   let current: Session | undefined;
   let count = 0;
-  releaseLeftovers(folder);
+  removeStaleUploadPins(folder);
 
   const command =
     <T extends { session: string }>(
@@ -53,8 +53,8 @@ export function backupCommands(deps: BackupServiceDeps): Record<string, ControlH
       work: (session: Session, args: T) => Promise<unknown>,
     ): ControlHandler =>
     async (args) => {
-      const { data, problem } = check(schema, args);
-      if (problem !== undefined) throw controlErrors('malformed', { reason: sentenceOf(problem) });
+      const { data, problem } = validateWithSchema(schema, args);
+      if (problem !== undefined) throw controlErrors('malformed', { reason: formatSchemaProblem(problem) });
       if (current?.name !== data.session || current.signal.aborted) {
         throw backupErrors('broken-off', { folder, reason: 'the server process closed the backup session' });
       }
@@ -95,7 +95,7 @@ class Session {
   over: Promise<void> = Promise.resolve();
   private readonly ended = new AbortController();
   /** Serialises the session's operations, so that cleanup waits for the one in progress. */
-  private readonly steps = new Limit(1);
+  private readonly steps = new Semaphore(1);
   private frozen: { rows: StoreSnapshot; takenAt: number } | undefined;
   private unsent: Buffer = Buffer.alloc(0);
   private cancelIdleTimer = () => {};
@@ -124,7 +124,7 @@ class Session {
       release?.();
       await this.steps.run(async () => {
         await this.frozen?.rows.close();
-        await releaseFiles(folder.path);
+        await unpinUploadFiles(folder.path);
       });
     }
   }
@@ -132,7 +132,7 @@ class Session {
   /** Restarts the session's idle timeout. */
   heard(): void {
     this.cancelIdleTimer();
-    this.cancelIdleTimer = this.deps.clock.after(SILENCE_MS_MAX, () => {
+    this.cancelIdleTimer = this.deps.clock.after(BACKUP_IDLE_MS_MAX, () => {
       this.deps.log.warn({}, 'aborted a backup because the backup command stopped responding');
       this.ended.abort();
     });
@@ -142,10 +142,10 @@ class Session {
     const { folder, store, clock } = this.deps;
     return this.steps.run(async () => {
       if (this.frozen === undefined) {
-        await holdFiles(folder.path, this.signal, () => {
+        await pinUploadFiles(folder.path, this.signal, () => {
           const rows = store.snapshot?.();
           if (rows === undefined) throw new Error('this store does not support snapshots');
-          this.frozen = { rows, takenAt: momentSchema.parse(Math.floor(clock.now())) };
+          this.frozen = { rows, takenAt: backupTimestampSchema.parse(Math.floor(clock.now())) };
         });
       }
       return { takenAt: this.moment.takenAt };
@@ -158,7 +158,7 @@ class Session {
    */
   rows(): Promise<{ bytes: string; isWhole: boolean }> {
     return this.steps.run(async () => {
-      if (this.unsent.length === 0) this.unsent = packRows(await this.moment.rows.next());
+      if (this.unsent.length === 0) this.unsent = encodeBackupRows(await this.moment.rows.next());
       const page = this.unsent.subarray(0, PAGE_BYTES_MAX);
       this.unsent = this.unsent.subarray(page.length);
       return { bytes: page.toString('base64'), isWhole: this.unsent.length === 0 };

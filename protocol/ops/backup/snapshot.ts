@@ -5,14 +5,14 @@
  * - `store`: the database's keys and values
  * - `blobs`: blob id → size
  * - `lacking`: blob id → why the blob could not be copied
- * - `files`: path in the data folder → `Entry`
+ * - `files`: path in the data folder → `BackupEntry`
  */
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../blobs/manifest.js';
 import { blake3 } from '../../runtime/blake3.js';
 import type { FolderKind } from '../../runtime/data-folder.js';
 
-export const BACKUP_FORMAT = 1;
+export const BACKUP_FORMAT_VERSION = 1;
 /** Files of the data folder are cut into pieces of this size. */
 export const FILE_PIECE_BYTES = 4 * 2 ** 20;
 
@@ -22,14 +22,14 @@ const amount = z.object({ files: count, bytes: count });
 const table = z.object({ pieces: z.array(hash), rows: count, bytes: count });
 const kind = z.enum(['node', 'coordinator']) satisfies z.ZodType<FolderKind>;
 
-export type Amount = z.output<typeof amount>;
-export type Table = z.output<typeof table>;
+export type FileCountAndSize = z.output<typeof amount>;
+export type SnapshotTable = z.output<typeof table>;
 
 /** Schema of `backup.json`, which identifies the node or coordinator whose backups a target holds. */
-export const targetSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });
-export type TargetInfo = z.output<typeof targetSchema>;
+export const backupTargetInfoSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });
+export type BackupTargetInfo = z.output<typeof backupTargetInfoSchema>;
 
-export const snapshotSchema = z.object({
+export const backupSnapshotSchema = z.object({
   /** Sequence number, starting at 1. Timestamps cannot order snapshots, because clocks can step back. */
   id: z.number().int().positive(),
   /** The point in time that the snapshot captures, in ms since 1970. */
@@ -55,11 +55,11 @@ export const snapshotSchema = z.object({
   /** The number and size of the files that this backup added to the target. */
   copied: amount,
 });
-export type Snapshot = z.output<typeof snapshotSchema>;
+export type BackupSnapshot = z.output<typeof backupSnapshotSchema>;
 
 const mode = count.max(0o777);
 
-export const entrySchema = z.discriminatedUnion('is', [
+export const backupEntrySchema = z.discriminatedUnion('is', [
   z.object({ is: z.literal('folder'), mode }),
   z.object({ is: z.literal('link'), to: z.string().min(1) }),
   z.object({
@@ -72,26 +72,26 @@ export const entrySchema = z.discriminatedUnion('is', [
     pieces: z.array(hash),
   }),
 ]);
-export type Entry = z.output<typeof entrySchema>;
-export type FileEntry = Extract<Entry, { is: 'file' }>;
+export type BackupEntry = z.output<typeof backupEntrySchema>;
+export type BackupFileEntry = Extract<BackupEntry, { is: 'file' }>;
 
 /** A relative path that cannot escape the restore folder, even in a tampered backup. */
-export const pathSchema = z
+export const safeRelativePathSchema = z
   .string()
   .refine((path) => path.split('/').every((part) => !['', '.', '..'].includes(part) && !part.includes('\0')));
 export const blobIdSchema = z.string().refine(isBlobId);
-export const sizeSchema = count.max(BLOB_BYTES_MAX);
+export const backupBlobSizeSchema = count.max(BLOB_BYTES_MAX);
 
-export function hashOf(bytes: Uint8Array): string {
+export function blake3Hex(bytes: Uint8Array): string {
   return Buffer.from(blake3(bytes)).toString('hex');
 }
 
 /** Returns the total number of bytes that restoring the snapshot writes. */
-export function bytesOf({ tables, blobs, files }: Snapshot): number {
+export function getSnapshotSize({ tables, blobs, files }: BackupSnapshot): number {
   return tables.store.bytes + blobs.bytes + files.bytes;
 }
 
 /** Returns all snapshot ids except the newest `keep`, oldest first. The newest snapshot is always kept. */
-export function toRemove(ids: readonly number[], keep: number): number[] {
+export function selectSnapshotsToPrune(ids: readonly number[], keep: number): number[] {
   return [...ids].sort((a, b) => a - b).slice(0, Math.max(0, ids.length - Math.max(1, keep)));
 }

@@ -3,9 +3,9 @@
  */
 import type { BlobRef } from '../../blobs/blob.js';
 import type { Row } from './rows.js';
-import { RANGE_BYTES_MAX } from './service.js';
+import { BACKUP_RANGE_BYTES_MAX } from './service.js';
 
-export interface Source {
+export interface BackupSource {
   readonly isRunning: boolean;
   /** Aborts when the source becomes unavailable. */
   readonly signal: AbortSignal;
@@ -24,11 +24,11 @@ export interface Source {
   close(isGood: boolean): Promise<void>;
 }
 
-export async function* inRanges(
+export async function* readInRanges(
   size: number,
   read: (range: { start: number; end: number }) => Promise<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  for (let start = 0; start < size; start += RANGE_BYTES_MAX) {
-    yield await read({ start, end: Math.min(size, start + RANGE_BYTES_MAX) });
+  for (let start = 0; start < size; start += BACKUP_RANGE_BYTES_MAX) {
+    yield await read({ start, end: Math.min(size, start + BACKUP_RANGE_BYTES_MAX) });
   }
 }

@@ -8,32 +8,32 @@
 import { copyFile, mkdir, readdir, rm, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
-import { errnoOf } from '../../blobs/disk.js';
+import type { Bucket } from '../../blobs/bucket-storage.js';
+import { getErrnoCode } from '../../blobs/disk.js';
 import { blobErrors } from '../../blobs/errors.js';
-import type { Bucket } from '../../blobs/offsite.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError } from '../../runtime/errors.js';
-import { refuseDamaged } from '../../runtime/store/store.js';
-import { type StoreSnapshot, snapshotOfFolder } from '../../runtime/store/store-snapshots.js';
-import { type BackupDeps, isFull, ReadFailure } from './copying.js';
+import { assertStoreIntact } from '../../runtime/store/store.js';
+import { openOfflineStoreSnapshot, type StoreSnapshot } from '../../runtime/store/store-snapshots.js';
+import { type BackupDeps, BackupReadError, isCausedByFullDisk } from './copying.js';
 import { backupErrors } from './errors.js';
 import { recordBackup } from './record.js';
-import { inRanges, type Source } from './source.js';
+import { type BackupSource, readInRanges } from './source.js';
 
 const TABLE = /^\d+\.(?:ldb|sst)$/;
 const SMALL = /^(?:\d+\.log|MANIFEST-\d+|CURRENT)$/;
 
-export interface StoppedOptions {
+export interface OfflineBackupSourceOptions {
   folder: DataFolder;
   /** Path for the scratch copy of the store. It must not exist yet. */
   scratch: string;
   bucket: Bucket | undefined;
 }
 
-export function stoppedSource(
+export function createOfflineBackupSource(
   { clock, signal }: Pick<BackupDeps, 'clock' | 'signal'>,
-  { folder, scratch, bucket }: StoppedOptions,
-): Source {
+  { folder, scratch, bucket }: OfflineBackupSourceOptions,
+): BackupSource {
   const store = folder.file('store');
   let frozen: { takenAt: number; files: string } | undefined;
   let rows: StoreSnapshot | undefined;
@@ -44,21 +44,21 @@ export function stoppedSource(
     freeze: async () => {
       const files = await filesOf(store);
       frozen = { takenAt: Math.floor(clock.now()), files: JSON.stringify(files) };
-      refuseDamaged(store, { mustExist: folder.info.boot > 0, tables: false });
+      assertStoreIntact(store, { mustExist: folder.info.boot > 0, tables: false });
       await mkdir(scratch, { mode: 0o700 });
       for (const { name } of files) {
         const paths = [join(store, name), join(scratch, name)] as const;
         await (TABLE.test(name) ? symlink(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
       }
-      rows = await snapshotOfFolder(scratch).catch((error: unknown) => {
-        throw isFull(error)
+      rows = await openOfflineStoreSnapshot(scratch).catch((error: unknown) => {
+        throw isCausedByFullDisk(error)
           ? Object.assign(new Error('the disk is full', { cause: error }), { code: 'ENOSPC' })
           : error;
       });
       return { takenAt: frozen.takenAt, underWay: folder.path };
     },
     rows: async () => (await rows?.next()) ?? [],
-    fromBucket: bucket && ((ref) => inRanges(ref.size, (range) => fromBucket(bucket, ref, range, signal))),
+    fromBucket: bucket && ((ref) => readInRanges(ref.size, (range) => fromBucket(bucket, ref, range, signal))),
     confirm: async () => {
       const isTouched = frozen !== undefined && frozen.files !== JSON.stringify(await filesOf(store));
       const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
@@ -82,8 +82,8 @@ async function filesOf(store: string): Promise<{ name: string; size: number }[]>
     for (const name of names) files.push({ name, size: (await stat(join(store, name))).size });
     return files;
   } catch (cause) {
-    if (errnoOf(cause) === 'ENOENT') return [];
-    throw new ReadFailure(store, cause);
+    if (getErrnoCode(cause) === 'ENOENT') return [];
+    throw new BackupReadError(store, cause);
   }
 }
 

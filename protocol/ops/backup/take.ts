@@ -1,37 +1,44 @@
 /**
  * This folder implements incremental backup and restore of a data folder. This file creates a backup. It copies the
  * ordinary files, takes the snapshot, re-copies changed files, copies pending uploads, the store and its blobs, and
- * finally commits the snapshot. See docs/decisions/041-backups.md.
+ * finally commits the snapshot. See docs/design/decisions/041-backups.md.
  */
 import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
-import { blobInRow, recordedBlob } from '../../blobs/blob-index.js';
-import type { Bucket } from '../../blobs/offsite.js';
-import { blobFoldersOf } from '../../blobs/shared-folder.js';
+import { getContentRowBlobId, parseBlobRecordRow } from '../../blobs/blob-index.js';
+import type { Bucket } from '../../blobs/bucket-storage.js';
+import { listBlobFolders } from '../../blobs/shared-folder.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { packageVersion } from '../../runtime/package.js';
-import { isPuttingBack } from '../../runtime/store/migrations/kept-copy.js';
-import { formatsOf, STORE, storeFormat } from '../../runtime/store/migrations/store-format.js';
+import { isRollbackInProgress } from '../../runtime/store/migrations/rollback-copy.js';
+import { readFormatVersions, readStoreFormat, STORE_FOLDER_NAME } from '../../runtime/store/migrations/store-format.js';
 import { storeErrors } from '../../runtime/store/store.js';
-import { damagedBlocks } from '../../runtime/store/store-check.js';
-import { placeOfRow } from '../../runtime/store/store-snapshots.js';
+import { verifyAllTableChecksums } from '../../runtime/store/store-check.js';
+import { splitStoreRowKey } from '../../runtime/store/store-snapshots.js';
 import { CHUNK_BYTES } from '../../wire/limits.js';
-import { type BackupDeps, type Damage, meter, piecesIn, ReadFailure, WRONG_BYTES } from './copying.js';
+import {
+  type BackupDamage,
+  type BackupDeps,
+  BackupReadError,
+  CHECKSUM_MISMATCH_REASON,
+  createProgressCounter,
+  readFileInPieces,
+} from './copying.js';
 import { backupErrors } from './errors.js';
-import { changesBetween, type Entries, saveFile, walkFolder } from './folder-walk.js';
-import { UNDER_WAY } from './layout.js';
-import { inPool } from './pool.js';
-import { type Pruned, prune } from './prune.js';
+import { type BackupEntriesByPath, backUpFile, backUpFolderFiles, listChangedPaths } from './folder-walk.js';
+import { PENDING_UPLOAD_FOLDERS } from './layout.js';
+import { withTaskPool } from './pool.js';
+import { type BackupPruneResult, pruneBackups } from './prune.js';
 import { recordBackupTarget } from './record.js';
-import { bytesOfRow } from './rows.js';
-import { runningSource } from './running-source.js';
-import { type Amount, type Snapshot, snapshotSchema, type Table } from './snapshot.js';
-import { inRanges, type Source } from './source.js';
-import { stoppedSource } from './stopped-source.js';
-import { blobsOf, entriesOf, lackingOf, TableWriter } from './tables.js';
-import { jsonIn, named, Target, targetError } from './target.js';
+import { getEncodedRowSize } from './rows.js';
+import { openOnlineBackupSource } from './running-source.js';
+import { type BackupSnapshot, backupSnapshotSchema, type FileCountAndSize, type SnapshotTable } from './snapshot.js';
+import { type BackupSource, readInRanges } from './source.js';
+import { createOfflineBackupSource } from './stopped-source.js';
+import { readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs, SnapshotTableWriter } from './tables.js';
+import { BackupTarget, formatFirstNames, toBackupTargetError, tryParseJsonBytes } from './target.js';
 
 /** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
 const WALKS_MAX = 4;
@@ -48,24 +55,24 @@ export interface BackupOptions {
   keep?: number | undefined;
 }
 
-export interface Made {
-  snapshot: Snapshot;
+export interface BackupResult {
+  snapshot: BackupSnapshot;
   /** Blobs that the store refers to but that could not be read. */
-  lacking: Damage[];
+  lacking: BackupDamage[];
   /**
    * Whether the backup counts as successful: false if it lacks a blob that the previous backup did not already lack.
    */
   isGood: boolean;
-  pruned: Pruned | null;
+  pruned: BackupPruneResult | null;
   notes: string[];
 }
 
-export async function takeBackup(deps: BackupDeps, options: BackupOptions): Promise<Made> {
+export async function takeBackup(deps: BackupDeps, options: BackupOptions): Promise<BackupResult> {
   const { folder, keep } = options;
-  let target: Target | undefined;
+  let target: BackupTarget | undefined;
   try {
-    await refuseNested(options.target, folder.path);
-    target = await Target.prepare(deps, options.target, folder.info);
+    await assertPathsNotNested(options.target, folder.path);
+    target = await BackupTarget.prepare(deps, options.target, folder.info);
     await target.take('write');
     const notes = hideFromJobs(folder, target);
     const result = await withSource(deps, target, options);
@@ -76,9 +83,11 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
       );
     }
     // Do not prune after finding new damage: older snapshots may hold the last good copy.
-    return keep === undefined || !result.isGood ? result : { ...result, pruned: await prune(deps, target, keep) };
+    return keep === undefined || !result.isGood
+      ? result
+      : { ...result, pruned: await pruneBackups(deps, target, keep) };
   } catch (error) {
-    if (!(error instanceof ReadFailure)) throw targetError(options.target, error);
+    if (!(error instanceof BackupReadError)) throw toBackupTargetError(options.target, error);
     throw backupErrors('unreadable', { file: error.file, reason: error.message }, { cause: error });
   } finally {
     await target?.release();
@@ -89,7 +98,7 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
  * Records the target so that the node hides it from jobs, before any key is copied. A failure only returns a note,
  * because a full or read-only data folder must still be backed up.
  */
-function hideFromJobs(folder: BackupOptions['folder'], target: Target): string[] {
+function hideFromJobs(folder: BackupOptions['folder'], target: BackupTarget): string[] {
   try {
     if (folder.info.kind === 'node') recordBackupTarget(folder.path, target.path);
     return [];
@@ -102,7 +111,7 @@ function hideFromJobs(folder: BackupOptions['folder'], target: Target): string[]
  * Checks that neither path is inside the other. The paths need not exist.
  * @throws `backup/in-data-folder`
  */
-export async function refuseNested(one: string, other: string): Promise<void> {
+export async function assertPathsNotNested(one: string, other: string): Promise<void> {
   const [inner = '', outer = ''] = [await realPathOf(one), await realPathOf(other)].sort((a, b) => b.length - a.length);
   if (`${inner}${sep}`.startsWith(`${outer}${sep}`)) throw backupErrors('in-data-folder', { inner, outer });
 }
@@ -112,19 +121,23 @@ async function realPathOf(path: string): Promise<string> {
   return realpath(full).catch(async () => join(await realPathOf(dirname(full)), basename(full)));
 }
 
-async function withSource(deps: BackupDeps, target: Target, options: BackupOptions): Promise<Made> {
+async function withSource(deps: BackupDeps, target: BackupTarget, options: BackupOptions): Promise<BackupResult> {
   const { folder } = options;
   const running = DataFolder.running(folder.path);
   if (running !== undefined && running.control === undefined) {
     throw backupErrors('starting', { folder: folder.path, pid: running.pid });
   }
-  if (isPuttingBack(folder)) throw backupErrors('half-a-store', { folder: folder.path });
+  if (isRollbackInProgress(folder)) throw backupErrors('half-a-store', { folder: folder.path });
   // Throws for a store of a newer format, in which this version might miss references to files.
-  formatsOf(folder);
+  readFormatVersions(folder);
   const source = running
-    ? await runningSource(deps, folder.path)
-    : stoppedSource(deps, { folder, scratch: await target.scratch(), bucket: await options.openBucket?.() });
-  let result: Made;
+    ? await openOnlineBackupSource(deps, folder.path)
+    : createOfflineBackupSource(deps, {
+        folder,
+        scratch: await target.scratch(),
+        bucket: await options.openBucket?.(),
+      });
+  let result: BackupResult;
   try {
     const signal = AbortSignal.any([deps.signal, source.signal]);
     result = await new Backup({ ...deps, signal }, target, source, options).run();
@@ -150,16 +163,16 @@ class Backup {
 
   constructor(
     private readonly deps: BackupDeps,
-    private readonly target: Target,
-    private readonly source: Source,
+    private readonly target: BackupTarget,
+    private readonly source: BackupSource,
     private readonly options: BackupOptions,
   ) {}
 
-  async run(): Promise<Made> {
+  async run(): Promise<BackupResult> {
     const { target, source } = this;
     const { folder, skipBucket = false } = this.options;
     if (skipBucket && source.fromBucket === undefined) throw backupErrors('no-bucket');
-    const blobFolders = await blobFoldersOf(folder.path);
+    const blobFolders = await listBlobFolders(folder.path);
     const lastId = (await target.ids()).at(-1) ?? 0;
     const before = await this.loadPrevious(lastId);
     await this.checkStore();
@@ -168,15 +181,15 @@ class Backup {
     const lacking = await this.copyBlobs(tables.list, blobs, blobFolders);
     const sizes = [...entries.values()].flatMap((entry) => (entry.is === 'file' ? [entry.size] : []));
     const lists = { lacking: await this.list(lacking), files: await this.list(entries) };
-    const snapshot: Snapshot = {
+    const snapshot: BackupSnapshot = {
       id: lastId + 1,
       takenAt,
       version: packageVersion(),
       wasRunning: source.isRunning,
       path: folder.path,
       uid: (await stat(folder.path)).uid,
-      folder: snapshotSchema.shape.folder.parse(jsonIn(await readFile(folder.file('folder.json')))),
-      storeFormat: storeFormat(folder.file(STORE)),
+      folder: backupSnapshotSchema.shape.folder.parse(tryParseJsonBytes(await readFile(folder.file('folder.json')))),
+      storeFormat: readStoreFormat(folder.file(STORE_FOLDER_NAME)),
       bucket: source.fromBucket === undefined ? 'none' : skipBucket ? 'skipped' : 'copied',
       tables: { store: tables.store, blobs: tables.list, ...lists },
       blobs,
@@ -198,11 +211,11 @@ class Backup {
   /** Loads the previous snapshot's entries. They are only an optimisation, so a damaged snapshot is ignored. */
   private async loadPrevious(id: number) {
     const { target } = this;
-    const entries: Entries = new Map();
+    const entries: BackupEntriesByPath = new Map();
     try {
       const { tables } = await target.snapshot(id);
-      for await (const pair of entriesOf(target, tables.files)) entries.set(...pair);
-      return { entries, lacking: await lackingOf(target, tables.lacking), storeBytes: tables.store.bytes };
+      for await (const pair of readSnapshotFileEntries(target, tables.files)) entries.set(...pair);
+      return { entries, lacking: await readUncopiedBlobs(target, tables.lacking), storeBytes: tables.store.bytes };
     } catch (error) {
       if (!isDomainError(error, 'backup/damaged')) throw error;
       return { entries, lacking: new Map<string, string>(), storeBytes: 0 };
@@ -215,29 +228,34 @@ class Backup {
    */
   private async checkStore(): Promise<void> {
     const folder = this.options.folder.file('store');
-    const onBytes = meter(this.deps, 'checking the store', 0);
-    const reason = await damagedBlocks(folder, this.deps.signal, onBytes).catch((cause: unknown) => {
-      throw this.deps.signal.aborted ? cause : new ReadFailure(folder, cause);
+    const onBytes = createProgressCounter(this.deps, 'checking the store', 0);
+    const reason = await verifyAllTableChecksums(folder, this.deps.signal, onBytes).catch((cause: unknown) => {
+      throw this.deps.signal.aborted ? cause : new BackupReadError(folder, cause);
     });
     if (reason !== undefined) throw storeErrors('damaged', { folder, reason });
   }
 
-  private async copyFiles(known: Entries): Promise<{ takenAt: number; entries: Entries }> {
+  private async copyFiles(known: BackupEntriesByPath): Promise<{ takenAt: number; entries: BackupEntriesByPath }> {
     const { deps, target, notes } = this;
-    const onBytes = meter(deps, 'copying keys, tools and other files', 0);
+    const onBytes = createProgressCounter(deps, 'copying keys, tools and other files', 0);
     const root = this.options.folder.path;
-    let entries = await walkFolder(deps, target, { root, from: [''], known, onBytes });
+    let entries = await backUpFolderFiles(deps, target, { root, from: [''], known, onBytes });
     const { takenAt, underWay } = await this.source.freeze();
     for (let walks = 1; ; walks++) {
       const last = entries;
-      entries = await walkFolder(deps, target, { root, from: [''], known: last, onBytes });
-      const changed = changesBetween(last, entries);
+      entries = await backUpFolderFiles(deps, target, { root, from: [''], known: last, onBytes });
+      const changed = listChangedPaths(last, entries);
       if (changed.length === 0) break;
       if (walks < WALKS_MAX) continue;
-      notes.push(`These files kept changing, and were saved as they were last read: ${named(changed)}.`);
+      notes.push(`These files kept changing, and were saved as they were last read: ${formatFirstNames(changed)}.`);
       break;
     }
-    for (const pair of await walkFolder(deps, target, { root: underWay, from: UNDER_WAY, known, onBytes })) {
+    for (const pair of await backUpFolderFiles(deps, target, {
+      root: underWay,
+      from: PENDING_UPLOAD_FOLDERS,
+      known,
+      onBytes,
+    })) {
       entries.set(...pair);
     }
     await this.addConfig(entries, onBytes);
@@ -247,59 +265,70 @@ class Backup {
     });
     if (links.length > 0) {
       notes.push(
-        `These symbolic links lead out of the data folder; what they point to is not in the backup: ${named(links)}.`,
+        `These symbolic links lead out of the data folder; what they point to is not in the backup: ${formatFirstNames(links)}.`,
       );
     }
     return { takenAt, entries };
   }
 
   /** Adds an external configuration file, so that it is restored into the data folder and found without --config. */
-  private async addConfig(entries: Entries, onBytes: (bytes: number) => void): Promise<void> {
+  private async addConfig(entries: BackupEntriesByPath, onBytes: (bytes: number) => void): Promise<void> {
     const { config, folder } = this.options;
     if (config === undefined || resolve(config.file) === folder.file(config.name)) return;
     const file = await realpath(config.file);
-    const entry = await saveFile(this.deps, this.target, { file, found: await lstat(file, { bigint: true }) }, onBytes);
+    const entry = await backUpFile(
+      this.deps,
+      this.target,
+      { file, found: await lstat(file, { bigint: true }) },
+      onBytes,
+    );
     if (entry === undefined) return;
     const unused = entries.get(config.name);
     if (unused !== undefined) entries.set(`${config.name}.unused`, unused);
     entries.set(config.name, entry);
   }
 
-  private copyStore(bytesBefore: number): Promise<{ store: Table; list: Table; blobs: Amount }> {
+  private copyStore(
+    bytesBefore: number,
+  ): Promise<{ store: SnapshotTable; list: SnapshotTable; blobs: FileCountAndSize }> {
     const { deps, target, source } = this;
-    const onBytes = meter(deps, 'copying the store', bytesBefore);
-    return inPool(deps.signal, async (begin) => {
-      const [store, list] = [new TableWriter(target, begin), new TableWriter(target, begin)];
-      const blobs: Amount = { files: 0, bytes: 0 };
+    const onBytes = createProgressCounter(deps, 'copying the store', bytesBefore);
+    return withTaskPool(deps.signal, async (begin) => {
+      const [store, list] = [new SnapshotTableWriter(target, begin), new SnapshotTableWriter(target, begin)];
+      const blobs: FileCountAndSize = { files: 0, bytes: 0 };
       for (let rows = await source.rows(); rows.length > 0; rows = await source.rows()) {
         for (const row of rows) {
-          const place = placeOfRow(row);
+          const place = splitStoreRowKey(row);
           // Leave out rows that hold a small blob's content: the blob is backed up as a file, like any other.
-          const small = this.options.skipBucket ? undefined : blobInRow(place);
+          const small = this.options.skipBucket ? undefined : getContentRowBlobId(place);
           if (small === undefined) await store.add(row);
           else if (!source.isRunning) this.unsynced.set(small, new Uint8Array(row[1]));
           // List damaged blobs too: the backup target may have the last good copy, which pruning must keep.
-          const ref = this.options.skipBucket ? undefined : recordedBlob(place, row[1]);
+          const ref = this.options.skipBucket ? undefined : parseBlobRecordRow(place, row[1]);
           if (ref === undefined) continue;
           await list.addJson(ref.blob, ref.size);
           blobs.files += 1;
           blobs.bytes += ref.size;
         }
-        onBytes(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
+        onBytes(rows.reduce((sum, row) => sum + getEncodedRowSize(row), 0));
       }
       return { store: await store.end(), list: await list.end(), blobs };
     });
   }
 
   /** Copies new blobs to the target. Returns those that could not be read, each with the reason. */
-  private async copyBlobs(list: Table, all: Amount, folders: readonly string[]): Promise<Map<string, string>> {
+  private async copyBlobs(
+    list: SnapshotTable,
+    all: FileCountAndSize,
+    folders: readonly string[],
+  ): Promise<Map<string, string>> {
     const { deps, target } = this;
     const lacking = new Map<string, string>();
     // Find the missing blobs first, so that the time estimate covers only the data to be copied.
     const wanted: BlobRef[] = [];
-    const onChecked = meter(deps, 'looking for new user files', all.bytes);
-    await inPool(deps.signal, async (begin) => {
-      for await (const ref of blobsOf(target, list)) {
+    const onChecked = createProgressCounter(deps, 'looking for new user files', all.bytes);
+    await withTaskPool(deps.signal, async (begin) => {
+      for await (const ref of readSnapshotBlobRefs(target, list)) {
         await begin(async () => {
           if (!(await target.hasBlob(ref))) wanted.push(ref);
           onChecked(ref.size);
@@ -307,8 +336,8 @@ class Backup {
       }
     });
     const bytes = wanted.reduce((sum, { size }) => sum + size, 0);
-    const onBytes = bytes === 0 ? () => {} : meter(deps, 'copying new user files', bytes);
-    await inPool(deps.signal, async (begin) => {
+    const onBytes = bytes === 0 ? () => {} : createProgressCounter(deps, 'copying new user files', bytes);
+    await withTaskPool(deps.signal, async (begin) => {
       for (const ref of wanted) {
         await begin(async () => {
           const reason = await this.copyBlob(ref, folders, onBytes);
@@ -324,19 +353,19 @@ class Backup {
     const { fromBucket } = this.source;
     const unsynced = this.unsynced.get(ref.blob);
     const readers: (() => AsyncIterable<Uint8Array>)[] = [
-      ...folders.map((folder) => () => piecesIn(join(folder, ref.blob.slice(-2), ref.blob), CHUNK_BYTES)),
+      ...folders.map((folder) => () => readFileInPieces(join(folder, ref.blob.slice(-2), ref.blob), CHUNK_BYTES)),
       ...(fromBucket === undefined ? [] : [() => fromBucket(ref)]),
       ...(unsynced === undefined
         ? []
-        : [() => inRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
+        : [() => readInRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
     ];
     let reason = 'the file is missing';
     for (const content of readers) {
       try {
         if (await this.target.putBlob(ref, content(), onBytes)) return undefined;
-        reason = WRONG_BYTES;
+        reason = CHECKSUM_MISMATCH_REASON;
       } catch (error) {
-        if (error instanceof ReadFailure && error.isDamage) {
+        if (error instanceof BackupReadError && error.isDamage) {
           if (error.errno !== 'ENOENT') reason = error.message;
         } else if (!isDomainError(error, 'blobs/damaged') && !isDomainError(error, 'blobs/not-found')) throw error;
       }
@@ -344,9 +373,9 @@ class Backup {
     return reason;
   }
 
-  private list(values: ReadonlyMap<string, unknown>): Promise<Table> {
-    return inPool(this.deps.signal, async (begin) => {
-      const table = new TableWriter(this.target, begin);
+  private list(values: ReadonlyMap<string, unknown>): Promise<SnapshotTable> {
+    return withTaskPool(this.deps.signal, async (begin) => {
+      const table = new SnapshotTableWriter(this.target, begin);
       for (const key of [...values.keys()].sort()) await table.addJson(key, values.get(key));
       return table.end();
     });

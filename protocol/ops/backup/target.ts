@@ -16,29 +16,37 @@ import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { z } from 'zod';
 import type { BlobRef } from '../../blobs/blob.js';
-import { errnoOf } from '../../blobs/disk.js';
+import { getErrnoCode } from '../../blobs/disk.js';
 import type { FolderKind } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { syncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
-import { check, sentenceOf } from '../../runtime/text/schema-words.js';
-import { type BackupDeps, isFull, notAsWritten, ReadFailure, WRONG_BYTES, writeBlob, writeSynced } from './copying.js';
-import { backupErrors } from './errors.js';
-import { LOCKS, type Lock, takeLock } from './lock.js';
+import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
 import {
-  type Amount,
-  BACKUP_FORMAT,
-  hashOf,
-  type Snapshot,
-  snapshotSchema,
-  type TargetInfo,
-  targetSchema,
+  type BackupDeps,
+  BackupReadError,
+  CHECKSUM_MISMATCH_REASON,
+  createReadBackError,
+  isCausedByFullDisk,
+  writeBlob,
+  writeSynced,
+} from './copying.js';
+import { backupErrors } from './errors.js';
+import { acquireBackupLock, BACKUP_LOCKS_FOLDER, type BackupLock } from './lock.js';
+import {
+  BACKUP_FORMAT_VERSION,
+  type BackupSnapshot,
+  type BackupTargetInfo,
+  backupSnapshotSchema,
+  backupTargetInfoSchema,
+  blake3Hex,
+  type FileCountAndSize,
 } from './snapshot.js';
 
 const INFO = 'backup.json';
 const TMP = 'tmp';
-export const AREAS = ['pieces', 'blobs'] as const;
-export type Area = (typeof AREAS)[number];
+export const BACKUP_CONTENT_FOLDERS = ['pieces', 'blobs'] as const;
+export type BackupContentFolder = (typeof BACKUP_CONTENT_FOLDERS)[number];
 /** Limit on a piece's decompressed size. It is generous because a piece's last row can be very large. */
 const PIECE_BYTES_MAX = 2 ** 30;
 const NAMED_MAX = 3;
@@ -47,39 +55,43 @@ const sealed = z.object({ hash: z.string(), snapshot: z.unknown().refine((value)
 const compress = promisify(gzip);
 const decompress = promisify(gunzip);
 
-export class Target {
+export class BackupTarget {
   /** The number and on-disk size of the files added through this instance. */
-  readonly copied: Amount = { files: 0, bytes: 0 };
-  private lock: Lock | undefined;
+  readonly copied: FileCountAndSize = { files: 0, bytes: 0 };
+  private lock: BackupLock | undefined;
 
   private constructor(
     private readonly deps: BackupDeps,
     readonly path: string,
-    readonly info: TargetInfo,
+    readonly info: BackupTargetInfo,
   ) {}
 
   /**
    * Opens an existing target without locking it.
    * @throws `backup/no-backups`, `backup/other-kind`, `backup/newer`, `backup/damaged`
    */
-  static async open(deps: BackupDeps, path: string, kind: FolderKind): Promise<Target> {
+  static async open(deps: BackupDeps, path: string, kind: FolderKind): Promise<BackupTarget> {
     const target = resolve(path);
     const info = await infoOf(target, kind);
     if (info === undefined) throw backupErrors('no-backups', { target });
-    return new Target(deps, target, info);
+    return new BackupTarget(deps, target, info);
   }
 
   /**
    * Creates the target folder if needed; `take('write')` then initialises it. The parent is never created, because it
    * may belong to an unmounted disk.
    */
-  static async prepare(deps: BackupDeps, path: string, { kind, peerId }: Omit<TargetInfo, 'format'>): Promise<Target> {
+  static async prepare(
+    deps: BackupDeps,
+    path: string,
+    { kind, peerId }: Omit<BackupTargetInfo, 'format'>,
+  ): Promise<BackupTarget> {
     const target = resolve(path);
     await mkdir(target, { mode: 0o700 }).catch((cause: unknown) => {
-      if (errnoOf(cause) === 'EEXIST') return;
-      throw errnoOf(cause) === 'ENOENT' ? backupErrors('no-parent', { target, parent: dirname(target) }) : cause;
+      if (getErrnoCode(cause) === 'EEXIST') return;
+      throw getErrnoCode(cause) === 'ENOENT' ? backupErrors('no-parent', { target, parent: dirname(target) }) : cause;
     });
-    const prepared = new Target(deps, target, { format: BACKUP_FORMAT, kind, peerId });
+    const prepared = new BackupTarget(deps, target, { format: BACKUP_FORMAT_VERSION, kind, peerId });
     await prepared.isInitialized();
     return prepared;
   }
@@ -90,16 +102,17 @@ export class Target {
    */
   async take(use: 'read' | 'write'): Promise<void> {
     try {
-      this.lock = await takeLock(this.deps, this.path, use);
+      this.lock = await acquireBackupLock(this.deps, this.path, use);
     } catch (error) {
-      if (use === 'write' || isDomainError(error) || errnoOf(error) === undefined) throw error;
+      if (use === 'write' || isDomainError(error) || getErrnoCode(error) === undefined) throw error;
     }
     if (use === 'read') return;
     const { uid } = await stat(this.path);
     if (uid !== this.lock?.uid) {
       await this.release();
       // Remove a locks folder that this user created, because it would lock out the target's owner.
-      if ((await stat(this.file(LOCKS))).uid !== uid) await rm(this.file(LOCKS), { recursive: true });
+      if ((await stat(this.file(BACKUP_LOCKS_FOLDER))).uid !== uid)
+        await rm(this.file(BACKUP_LOCKS_FOLDER), { recursive: true });
       throw backupErrors('other-user', { target: this.path, uid });
     }
     // Some file systems do not support permissions. `isPrivate` detects that.
@@ -131,7 +144,7 @@ export class Target {
    * Returns the path of a piece or blob. Subfolders use the name's last two characters, because blob ids share a
    * prefix.
    */
-  fileOf(area: Area, name: string): string {
+  fileOf(area: BackupContentFolder, name: string): string {
     return this.file(area, name.slice(-2), name);
   }
 
@@ -147,7 +160,7 @@ export class Target {
 
   /** Lists the snapshot ids, oldest first. */
   async ids(): Promise<number[]> {
-    const names = await namesIn(this.file('snapshots'));
+    const names = await readdirOrEmpty(this.file('snapshots'));
     return names
       .flatMap((name) => /^([1-9]\d{0,14})\.json$/.exec(name)?.[1] ?? [])
       .map(Number)
@@ -170,28 +183,28 @@ export class Target {
    * Reads and verifies a snapshot.
    * @throws `backup/damaged`
    */
-  async snapshot(id: number): Promise<Snapshot> {
+  async snapshot(id: number): Promise<BackupSnapshot> {
     const what = `snapshot ${id}`;
-    const found = sealed.safeParse(jsonIn(await this.read(this.snapshotFile(id), what))).data;
-    if (found === undefined || found.hash !== hashOf(Buffer.from(JSON.stringify(found.snapshot)))) {
-      throw this.damage(what, WRONG_BYTES);
+    const found = sealed.safeParse(tryParseJsonBytes(await this.read(this.snapshotFile(id), what))).data;
+    if (found === undefined || found.hash !== blake3Hex(Buffer.from(JSON.stringify(found.snapshot)))) {
+      throw this.damage(what, CHECKSUM_MISMATCH_REASON);
     }
-    const { data, problem } = check(snapshotSchema, found.snapshot);
-    if (problem !== undefined) throw this.damage(what, sentenceOf(problem));
+    const { data, problem } = validateWithSchema(backupSnapshotSchema, found.snapshot);
+    if (problem !== undefined) throw this.damage(what, formatSchemaProblem(problem));
     return { ...data, id };
   }
 
   /** Syncs all data and writes the snapshot file, which completes the backup. */
-  async commit(snapshot: Snapshot): Promise<void> {
+  async commit(snapshot: BackupSnapshot): Promise<void> {
     // Sync every folder: this backup may reuse files of a killed one, whose folder entries were never synced.
-    for (const area of AREAS) {
-      const fans = await namesIn(this.file(area));
+    for (const area of BACKUP_CONTENT_FOLDERS) {
+      const fans = await readdirOrEmpty(this.file(area));
       for (const fan of fans) await syncPath(this.file(area, fan));
       if (fans.length > 0) await syncPath(this.file(area));
     }
     await syncPath(this.path);
     await this.assertHeld();
-    const hash = hashOf(Buffer.from(JSON.stringify(snapshot)));
+    const hash = blake3Hex(Buffer.from(JSON.stringify(snapshot)));
     await this.put(this.snapshotFile(snapshot.id), Buffer.from(`${JSON.stringify({ hash, snapshot })}\n`));
     await syncPath(this.file('snapshots'));
     await syncPath(this.path);
@@ -215,7 +228,7 @@ export class Target {
   async piece(hash: string, what: string): Promise<Buffer> {
     const compressed = await this.read(this.fileOf('pieces', hash), what);
     const bytes = await decompress(compressed, { maxOutputLength: PIECE_BYTES_MAX }).catch(() => undefined);
-    if (bytes === undefined || hashOf(bytes) !== hash) throw this.damage(what, WRONG_BYTES);
+    if (bytes === undefined || blake3Hex(bytes) !== hash) throw this.damage(what, CHECKSUM_MISMATCH_REASON);
     return bytes;
   }
 
@@ -233,7 +246,7 @@ export class Target {
   }
 
   /** Renames a damaged file so that the next backup rewrites it. Does nothing on a read-only target. */
-  async moveAside(area: Area, name: string): Promise<void> {
+  async moveAside(area: BackupContentFolder, name: string): Promise<void> {
     const file = this.fileOf(area, name);
     await rename(file, `${file}.damaged`).catch(() => {});
   }
@@ -243,13 +256,13 @@ export class Target {
   }
 
   /** Converts a read failure into a damage error or an error about the target's accessibility. */
-  readError(failure: ReadFailure, what: string): unknown {
-    return failure.isDamage ? this.damage(what, failure.message) : targetError(this.path, failure.cause);
+  readError(failure: BackupReadError, what: string): unknown {
+    return failure.isDamage ? this.damage(what, failure.message) : toBackupTargetError(this.path, failure.cause);
   }
 
   private read(file: string, what: string): Promise<Buffer> {
     return readFile(file).catch((cause: unknown) => {
-      throw this.readError(new ReadFailure(file, cause), what);
+      throw this.readError(new BackupReadError(file, cause), what);
     });
   }
 
@@ -261,7 +274,7 @@ export class Target {
   private async put(file: string, bytes: Buffer): Promise<void> {
     await this.place(file, async (temporary) => {
       await writeSynced(this.deps, temporary, [bytes]);
-      if (!bytes.equals(await readFile(temporary))) throw notAsWritten(temporary);
+      if (!bytes.equals(await readFile(temporary))) throw createReadBackError(temporary);
       return true;
     });
   }
@@ -289,58 +302,59 @@ export class Target {
     if (found !== undefined && found.peerId !== info.peerId) {
       throw backupErrors('other-peer', { target, kind: info.kind, found: found.peerId });
     }
-    const foreign = names.filter((name) => ![LOCKS, TMP, 'lost+found'].includes(name));
+    const foreign = names.filter((name) => ![BACKUP_LOCKS_FOLDER, TMP, 'lost+found'].includes(name));
     if (found === undefined && foreign.length > 0)
-      throw backupErrors('not-a-target', { target, files: named(foreign) });
+      throw backupErrors('not-a-target', { target, files: formatFirstNames(foreign) });
     return found !== undefined;
   }
 }
 
 /** Converts a file system error on a target into a backup error. Other errors are returned unchanged. */
-export function targetError(path: string, error: unknown): unknown {
+export function toBackupTargetError(path: string, error: unknown): unknown {
   const target = resolve(path);
-  if (isDomainError(error) || errnoOf(error) === undefined) return error;
-  if (isFull(error)) return backupErrors('full', { target }, { cause: error });
+  if (isDomainError(error) || getErrnoCode(error) === undefined) return error;
+  if (isCausedByFullDisk(error)) return backupErrors('full', { target }, { cause: error });
   return backupErrors('unusable', { target, reason: describeError(error) }, { cause: error });
 }
 
 /** Opens and locks a target for the time of `work`. */
-export async function withTarget<T>(
+export async function withLockedBackupTarget<T>(
   deps: BackupDeps,
   { path, kind, use }: { path: string; kind: FolderKind; use: 'read' | 'write' },
-  work: (target: Target) => Promise<T>,
+  work: (target: BackupTarget) => Promise<T>,
 ): Promise<T> {
-  let target: Target | undefined;
+  let target: BackupTarget | undefined;
   try {
-    target = await Target.open(deps, path, kind);
+    target = await BackupTarget.open(deps, path, kind);
     await target.take(use);
     return await work(target);
   } catch (error) {
-    throw targetError(path, error);
+    throw toBackupTargetError(path, error);
   } finally {
     await target?.release();
   }
 }
 
-async function infoOf(target: string, kind: FolderKind): Promise<TargetInfo | undefined> {
+async function infoOf(target: string, kind: FolderKind): Promise<BackupTargetInfo | undefined> {
   const file = join(target, INFO);
   const bytes = await readFile(file).catch((cause: unknown) => {
-    if (errnoOf(cause) !== 'ENOENT') throw targetError(target, cause);
+    if (getErrnoCode(cause) !== 'ENOENT') throw toBackupTargetError(target, cause);
   });
   if (bytes === undefined) return undefined;
-  const value = jsonIn(bytes);
+  const value = tryParseJsonBytes(bytes);
   // Check the format first: a newer one may have different fields, which must not be reported as damage.
-  const found = targetSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
-  if (found > BACKUP_FORMAT) throw backupErrors('newer', { what: target, found, format: BACKUP_FORMAT });
-  const { data, problem } = check(targetSchema, value);
+  const found = backupTargetInfoSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
+  if (found > BACKUP_FORMAT_VERSION)
+    throw backupErrors('newer', { what: target, found, format: BACKUP_FORMAT_VERSION });
+  const { data, problem } = validateWithSchema(backupTargetInfoSchema, value);
   if (problem !== undefined) {
-    throw backupErrors('unusable', { target, reason: `${basename(file)} is damaged: ${sentenceOf(problem)}` });
+    throw backupErrors('unusable', { target, reason: `${basename(file)} is damaged: ${formatSchemaProblem(problem)}` });
   }
   if (data.kind !== kind) throw backupErrors('other-kind', { target, found: data.kind, kind });
   return data;
 }
 
-export function jsonIn(bytes: Uint8Array): unknown {
+export function tryParseJsonBytes(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch {
@@ -349,14 +363,14 @@ export function jsonIn(bytes: Uint8Array): unknown {
 }
 
 /** Lists a folder's entries, or none if the folder does not exist. */
-export function namesIn(folder: string): Promise<string[]> {
+export function readdirOrEmpty(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: unknown) => {
-    if (errnoOf(error) === 'ENOENT') return [];
+    if (getErrnoCode(error) === 'ENOENT') return [];
     throw error;
   });
 }
 
-export function named(names: readonly string[]): string {
+export function formatFirstNames(names: readonly string[]): string {
   const first = [...names].sort().slice(0, NAMED_MAX).join(', ');
   return names.length > NAMED_MAX ? `${first} and ${names.length - NAMED_MAX} more` : first;
 }
@@ -365,7 +379,7 @@ function sizeOf(file: string): Promise<number | undefined> {
   return stat(file).then(
     ({ size }) => size,
     (error: unknown) => {
-      if (errnoOf(error) === 'ENOENT') return undefined;
+      if (getErrnoCode(error) === 'ENOENT') return undefined;
       throw error;
     },
   );

@@ -2,30 +2,40 @@
 
 import { isDomainError } from '../../runtime/errors.js';
 import { CHUNK_BYTES } from '../../wire/limits.js';
-import { type BackupDeps, BlobHash, type Damage, meter, piecesIn, ReadFailure, WRONG_BYTES } from './copying.js';
-import { type Need, Needs } from './needs.js';
-import { inPool } from './pool.js';
-import type { Amount, Snapshot } from './snapshot.js';
-import type { Target } from './target.js';
+import {
+  type BackupDamage,
+  type BackupDeps,
+  BackupReadError,
+  CHECKSUM_MISMATCH_REASON,
+  createProgressCounter,
+  readFileInPieces,
+  StreamingBlobHasher,
+} from './copying.js';
+import { withTaskPool } from './pool.js';
+import { type ReferencedBackupFile, ReferencedBackupFiles } from './referenced-files.js';
+import type { BackupSnapshot, FileCountAndSize } from './snapshot.js';
+import type { BackupTarget } from './target.js';
 
-export type Listed = { id: number; snapshot: Snapshot; damage?: undefined } | { id: number; damage: Damage };
+export type ListedSnapshot =
+  | { id: number; snapshot: BackupSnapshot; damage?: undefined }
+  | { id: number; damage: BackupDamage };
 
-export interface Verified {
+export interface BackupVerifyResult {
   /** Ids of the snapshots that are intact. */
   whole: number[];
   damaged: number[];
   /** The damaged items. `file` is each item's path in the target. */
-  damage: (Damage & { file: string })[];
-  checked: Amount;
+  damage: (BackupDamage & { file: string })[];
+  checked: FileCountAndSize;
 }
 
-export async function listSnapshots(target: Target, ids: readonly number[]): Promise<Listed[]> {
-  const listed: Listed[] = [];
+export async function listSnapshots(target: BackupTarget, ids: readonly number[]): Promise<ListedSnapshot[]> {
+  const listed: ListedSnapshot[] = [];
   for (const id of ids) {
     listed.push(
       await target.snapshot(id).then(
         (snapshot) => ({ id, snapshot }),
-        (error: unknown) => ({ id, damage: damageIn(error) }),
+        (error: unknown) => ({ id, damage: extractBackupDamage(error) }),
       ),
     );
   }
@@ -36,10 +46,14 @@ export async function listSnapshots(target: Target, ids: readonly number[]): Pro
  * Verifies snapshots, reading each shared file only once. Damaged files are renamed so that the next backup rewrites
  * them.
  */
-export async function verify(deps: BackupDeps, target: Target, ids: readonly number[]): Promise<Verified> {
-  const damage: Verified['damage'] = [];
-  const snapshots: Snapshot[] = [];
-  const referenced = new Needs(target, deps.signal);
+export async function verifyBackups(
+  deps: BackupDeps,
+  target: BackupTarget,
+  ids: readonly number[],
+): Promise<BackupVerifyResult> {
+  const damage: BackupVerifyResult['damage'] = [];
+  const snapshots: BackupSnapshot[] = [];
+  const referenced = new ReferencedBackupFiles(target, deps.signal);
   const unlisted = new Map<number, string>();
   for (const listed of await listSnapshots(target, ids)) {
     if (listed.damage !== undefined) {
@@ -51,15 +65,15 @@ export async function verify(deps: BackupDeps, target: Target, ids: readonly num
     if (problem !== undefined) unlisted.set(listed.id, problem);
   }
 
-  const checked: Amount = { files: referenced.all.size, bytes: 0 };
+  const checked: FileCountAndSize = { files: referenced.all.size, bytes: 0 };
   for (const { size } of referenced.all.values()) checked.bytes += size;
-  const onBytes = meter(deps, 'verifying', checked.bytes);
-  const bad = new Map<string, Need>();
-  await inPool(deps.signal, async (begin) => {
+  const onBytes = createProgressCounter(deps, 'verifying', checked.bytes);
+  const bad = new Map<string, ReferencedBackupFile>();
+  await withTaskPool(deps.signal, async (begin) => {
     for (const [name, need] of referenced.all) {
       await begin(() =>
         checkFile(deps, target, name, need, onBytes).catch((error: unknown) => {
-          damage.push({ ...damageIn(error), file: target.fileOf(need.area, name) });
+          damage.push({ ...extractBackupDamage(error), file: target.fileOf(need.area, name) });
           bad.set(name, need);
         }),
       );
@@ -79,37 +93,42 @@ export async function verify(deps: BackupDeps, target: Target, ids: readonly num
   return { whole, damaged: ids.filter((id) => !whole.includes(id)), damage, checked };
 }
 
-async function needsOneOf(deps: BackupDeps, target: Target, snapshot: Snapshot, bad: ReadonlyMap<string, Need>) {
+async function needsOneOf(
+  deps: BackupDeps,
+  target: BackupTarget,
+  snapshot: BackupSnapshot,
+  bad: ReadonlyMap<string, ReferencedBackupFile>,
+) {
   if (bad.size === 0) return false;
-  const own = new Needs(target, deps.signal);
+  const own = new ReferencedBackupFiles(target, deps.signal);
   await own.add(snapshot);
   return [...bad.keys()].some((name) => own.all.has(name));
 }
 
 async function checkFile(
   { signal }: BackupDeps,
-  target: Target,
+  target: BackupTarget,
   name: string,
-  { area, size, what }: Need,
+  { area, size, what }: ReferencedBackupFile,
   onBytes: (bytes: number) => void,
 ): Promise<void> {
   if (area === 'pieces') {
     await target.piece(name, what);
     return onBytes(size);
   }
-  const hash = new BlobHash();
+  const hash = new StreamingBlobHasher();
   try {
-    for await (const _ of hash.through(piecesIn(target.fileOf(area, name), CHUNK_BYTES), onBytes)) {
+    for await (const _ of hash.through(readFileInPieces(target.fileOf(area, name), CHUNK_BYTES), onBytes)) {
       signal.throwIfAborted();
     }
   } catch (error) {
-    throw error instanceof ReadFailure ? target.readError(error, what) : error;
+    throw error instanceof BackupReadError ? target.readError(error, what) : error;
   }
-  if (!hash.is({ blob: name, size })) throw target.damage(what, WRONG_BYTES);
+  if (!hash.is({ blob: name, size })) throw target.damage(what, CHECKSUM_MISMATCH_REASON);
 }
 
 /** Extracts the details of a `backup/damaged` error, and rethrows any other error. */
-export function damageIn(error: unknown): Damage {
+export function extractBackupDamage(error: unknown): BackupDamage {
   if (!isDomainError(error, 'backup/damaged')) throw error;
   return { what: String(error.data.what), reason: String(error.data.reason) };
 }

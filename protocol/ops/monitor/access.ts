@@ -6,11 +6,11 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetricsOptions } from './options.js';
 
 /** The port that a request arrived on: `own` is that of `metrics.listen`, and `usual` is the main HTTP port. */
-export type Port = 'own' | 'usual';
+export type MonitorPortKind = 'own' | 'usual';
 
-export function whyNoMetrics(
+export function getMetricsDenialReason(
   { 'metrics.listen': listen, 'metrics.token': token }: MetricsOptions,
-  port: Port,
+  port: MonitorPortKind,
   authorization: string | undefined,
 ): 'off' | 'other-port' | 'bad-token' | undefined {
   if (token !== null) {

@@ -1,13 +1,13 @@
 /** The Prometheus metric for the time of the last backup. */
 
-import { backupStatus } from '../backup/record.js';
+import { readBackupStatus } from '../backup/record.js';
 import type { Metrics } from './metrics.js';
-import { inSeconds } from './samples.js';
+import { msToSeconds } from './samples.js';
 
-export function declareBackups(metrics: Metrics, folder: string): void {
+export function registerBackupMetrics(metrics: Metrics, folder: string): void {
   metrics.gauge(
     'galaxy_backup_last_success_timestamp_seconds',
     'Snapshot time of the last successful backup. Absent before the first backup.',
-    () => inSeconds(backupStatus(folder).lastBackupAt),
+    () => msToSeconds(readBackupStatus(folder).lastBackupAt),
   );
 }

@@ -3,20 +3,23 @@ import { statfsSync } from 'node:fs';
 import type { BlobStore } from '../../blobs/blob.js';
 import type { ScrubStatus } from '../../blobs/scrub.js';
 import type { DeletionStatus } from '../../deletion/deletion.js';
-import type { Part } from '../../runtime/lifecycle.js';
+import type { LifecycleService } from '../../runtime/lifecycle.js';
 import type { Metrics } from './metrics.js';
-import { inSeconds } from './samples.js';
+import { msToSeconds } from './samples.js';
 
-export interface DiskSources {
+export interface DiskMetricSources {
   /** Paths to measure, keyed by the value of the `folder` label. */
   folders: Record<string, string>;
-  /** Returns the blob store. Not called until the service that `declareDisk` returns has started. */
+  /** Returns the blob store. Not called until the service that `registerDiskMetrics` returns has started. */
   blobs(): Pick<BlobStore, 'usage' | 'room' | 'onAdded'>;
   scrub: { status(): ScrubStatus };
   deletion: { status(): DeletionStatus };
 }
 
-export function declareDisk(metrics: Metrics, { folders, blobs, scrub, deletion }: DiskSources): Part {
+export function registerDiskMetrics(
+  metrics: Metrics,
+  { folders, blobs, scrub, deletion }: DiskMetricSources,
+): LifecycleService {
   const disks = metrics.once(() => Object.entries(folders).map(([name, path]) => ({ name, ...statfsSync(path) })));
   metrics.gauges(
     'galaxy_disk_size_bytes',
@@ -66,7 +69,7 @@ export function declareDisk(metrics: Metrics, { folders, blobs, scrub, deletion 
     () => scrubbed().healed,
   );
   metrics.gauge('galaxy_scrub_last_round_age_seconds', 'Time since the scrub last finished checking all files.', () =>
-    inSeconds(scrubbed().checkedAgoMs),
+    msToSeconds(scrubbed().checkedAgoMs),
   );
 
   let release = () => {};

@@ -2,11 +2,11 @@
  * Metrics of connections, fast transfer channels, gossip and the DHT. A standalone node has no libp2p host and omits
  * them.
  */
-import type { HostFigures } from '../../runtime/p2p/host.js';
-import type { Metrics, Sample } from './metrics.js';
-import { samplesOf } from './samples.js';
+import type { P2pHostStats } from '../../runtime/p2p/host.js';
+import type { MetricSample, Metrics } from './metrics.js';
+import { toMetricSamples } from './samples.js';
 
-export function declareHost(metrics: Metrics, read: () => HostFigures | undefined): void {
+export function registerP2pMetrics(metrics: Metrics, read: () => P2pHostStats | undefined): void {
   const host = metrics.once(read);
   const topics = () => Object.entries(host()?.topics ?? {});
   metrics.gauge('galaxy_p2p_peers', 'Peers with an open connection.', () => host()?.peers);
@@ -18,14 +18,14 @@ export function declareHost(metrics: Metrics, read: () => HostFigures | undefine
     ['result'],
     () => {
       const lanes = host()?.lanes;
-      return samplesOf(lanes && { ...lanes.opened, missed: lanes.missed, refused: lanes.refused });
+      return toMetricSamples(lanes && { ...lanes.opened, missed: lanes.missed, refused: lanes.refused });
     },
   );
   metrics.totals(
     'galaxy_fast_lane_bytes_total',
     'Bytes on fast transfer channels. The direction is sent or received.',
     ['direction'],
-    () => samplesOf(host()?.lanes?.bytes),
+    () => toMetricSamples(host()?.lanes?.bytes),
   );
   metrics.gauges('galaxy_gossip_subscribers', 'Connected peers that subscribe to a gossip topic.', ['topic'], () =>
     topics().map(([topic, { subscribers }]) => [[topic], subscribers]),
@@ -39,14 +39,14 @@ export function declareHost(metrics: Metrics, read: () => HostFigures | undefine
     ['topic', 'verdict'],
     () =>
       topics().flatMap(([topic, { received }]) =>
-        Object.entries(received).map(([verdict, count]): Sample => [[topic, verdict], count]),
+        Object.entries(received).map(([verdict, count]): MetricSample => [[topic, verdict], count]),
       ),
   );
   metrics.gauge('galaxy_dht_routing_table_peers', 'Peers in the routing table of the DHT.', () => host()?.dht?.peers);
   metrics.totals('galaxy_dht_provides_total', 'Announcements to the DHT. The result is ok or failed.', ['result'], () =>
-    samplesOf(host()?.dht?.provides),
+    toMetricSamples(host()?.dht?.provides),
   );
   metrics.totals('galaxy_dht_lookups_total', 'Searches in the DHT. The result is found or none.', ['result'], () =>
-    samplesOf(host()?.dht?.lookups),
+    toMetricSamples(host()?.dht?.lookups),
   );
 }

@@ -1,5 +1,5 @@
 /**
- * Reports which work blocked the event loop (docs/MONITORING.md, decision 051).
+ * Reports which work blocked the event loop (docs/operate/monitoring.md, decision 051).
  *
  * Marks divide the main thread's time into spans. A mark is set when a handler starts, a response is sent, named work
  * starts or finishes, a callback returns, or the monitor's timer fires. A span whose CPU time exceeds the threshold is
@@ -13,11 +13,11 @@ import type { ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../../runtime/clock.js';
 import type { EventLoop, OpenEventLoop } from '../../runtime/event-loop.js';
 import type { Logger } from '../../runtime/logging/logger.js';
-import type { WorkMark } from '../../runtime/work-marks.js';
+import type { TaskActivityMark } from '../../runtime/work-marks.js';
 import type { Metrics } from './metrics.js';
-import type { LoopOptions } from './options.js';
+import type { EventLoopMonitorOptions } from './options.js';
 
-export interface LoopWatchDeps {
+export interface EventLoopMonitorDeps {
   clock: Pick<Clock, 'monotonic' | 'after'>;
   log: Pick<Logger, 'info' | 'warn'>;
   open: OpenEventLoop | undefined;
@@ -44,7 +44,7 @@ interface BlockingStats {
   untold: number;
 }
 
-export class LoopWatch {
+export class EventLoopMonitor {
   private loop: EventLoop | undefined;
   private cancelTick: Cancel | undefined;
   private readAt = 0;
@@ -57,8 +57,8 @@ export class LoopWatch {
   private readonly holds = new Map<string, BlockingStats>();
 
   constructor(
-    private readonly deps: LoopWatchDeps,
-    private readonly options: Partial<LoopOptions>,
+    private readonly deps: EventLoopMonitorDeps,
+    private readonly options: Partial<EventLoopMonitorOptions>,
   ) {
     const each = (value: (holds: BlockingStats) => number) => () =>
       Array.from(this.holds, ([name, holds]) => [[name], value(holds)] as const);
@@ -107,7 +107,7 @@ export class LoopWatch {
     this.closeSpan(name);
   }
 
-  private onMark({ name, edge }: WorkMark): void {
+  private onMark({ name, edge }: TaskActivityMark): void {
     // Work started inside a marked callback is attributed to that callback.
     if (this.running !== undefined) return;
     if (edge === 'ends') this.closeSpan(name);

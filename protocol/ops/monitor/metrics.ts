@@ -9,7 +9,7 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { describeError } from '../../runtime/errors.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 
-export interface Declared {
+export interface MetricDefinition {
   name: string;
   type: 'gauge' | 'counter' | 'histogram';
   help: string;
@@ -17,7 +17,7 @@ export interface Declared {
 }
 
 /** One series of a metric: its label values in order, and its value. An undefined value omits the series. */
-export type Sample = readonly [labels: readonly string[], value: number | undefined];
+export type MetricSample = readonly [labels: readonly string[], value: number | undefined];
 
 interface Reading {
   name: string;
@@ -29,7 +29,7 @@ interface Reading {
 /** State shared between a `Metrics` and the views that `when` creates from it. */
 interface SharedState {
   registry: Registry;
-  declared: Declared[];
+  declared: MetricDefinition[];
   readings: Reading[];
   /** The metrics whose last reading failed. */
   failing: Set<string>;
@@ -53,7 +53,7 @@ export class Metrics {
     return new Metrics(this.book, isReadable);
   }
 
-  declared(): readonly Declared[] {
+  declared(): readonly MetricDefinition[] {
     return this.book.declared;
   }
 
@@ -71,7 +71,7 @@ export class Metrics {
     this.gauges(name, help, [], () => [[[], read()]]);
   }
 
-  gauges(name: string, help: string, labels: readonly string[], read: () => Iterable<Sample>): void {
+  gauges(name: string, help: string, labels: readonly string[], read: () => Iterable<MetricSample>): void {
     const gauge = new Gauge(this.declare({ name, type: 'gauge', help, labels }));
     this.readInto(gauge, name, labels, read);
   }
@@ -81,7 +81,7 @@ export class Metrics {
     this.totals(name, help, [], () => [[[], read()]]);
   }
 
-  totals(name: string, help: string, labels: readonly string[], read: () => Iterable<Sample>): void {
+  totals(name: string, help: string, labels: readonly string[], read: () => Iterable<MetricSample>): void {
     const counter = new Counter(this.declare({ name, type: 'counter', help, labels }));
     this.readInto(counter, name, labels, read);
   }
@@ -113,7 +113,7 @@ export class Metrics {
     return { contentType: registry.contentType, text: await registry.metrics() };
   }
 
-  private declare(declared: Declared) {
+  private declare(declared: MetricDefinition) {
     const { name, help, labels } = declared;
     this.book.declared.push(declared);
     return { name, help, labelNames: labels, registers: [this.book.registry] };
@@ -123,7 +123,7 @@ export class Metrics {
     metric: Gauge | Counter,
     name: string,
     labels: readonly string[],
-    read: () => Iterable<Sample>,
+    read: () => Iterable<MetricSample>,
   ): void {
     this.book.readings.push({
       name,

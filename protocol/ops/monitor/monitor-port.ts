@@ -5,10 +5,10 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { splitHostPort, whyNotListening } from '../../runtime/p2p/listen.js';
+import { describeListenFailure, splitHostPort } from '../../runtime/p2p/listen.js';
 import { monitorErrors } from './errors.js';
 
-export interface MonitorAnswer {
+export interface MonitorResponse {
   status: number;
   headers: Record<string, string>;
   body: string;
@@ -19,17 +19,17 @@ const REQUEST_MS = 10_000;
 /** Socket inactivity timeout, which disconnects clients that stop reading. */
 const SOCKET_TIMEOUT_MS = 60_000;
 
-export class MonitorPort {
+export class MonitorHttpServer {
   private readonly server: Server;
   /** The server's URL as http://HOST:PORT, or undefined while it is not listening. */
   url: string | undefined;
 
   /** `respond` produces the response to each request, and must never reject. */
   constructor(
-    respond: (path: string, request: IncomingMessage) => Promise<MonitorAnswer>,
+    respond: (path: string, request: IncomingMessage) => Promise<MonitorResponse>,
     private readonly listen: string,
     private readonly listenError = (cause: unknown, address: string): unknown =>
-      monitorErrors('cannot-listen', { address, reason: whyNotListening(cause) }, { cause }),
+      monitorErrors('cannot-listen', { address, reason: describeListenFailure(cause) }, { cause }),
   ) {
     const limits = { requestTimeout: REQUEST_MS, connectionsCheckingInterval: REQUEST_MS };
     this.server = createServer(limits, async (request, response) => {

@@ -1,5 +1,5 @@
 /**
- * This folder provides health checks and Prometheus metrics for both programs (docs/MONITORING.md). This file serves
+ * This folder provides health checks and Prometheus metrics for both programs (docs/operate/monitoring.md). This file serves
  * /healthz, /readyz and /metrics, which the main HTTP server and the `metrics.listen` server pass to `answer`.
  *
  * The phases are starting, running and stopping. The monitor starts before all other services and stops after them,
@@ -11,19 +11,25 @@ import { isLoopbackHost } from '../../runtime/addresses.js';
 import type { Cancel, Clock } from '../../runtime/clock.js';
 import { describeError } from '../../runtime/errors.js';
 import type { OpenEventLoop } from '../../runtime/event-loop.js';
-import { Background, type Part } from '../../runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import { splitHostPort } from '../../runtime/p2p/listen.js';
-import { type Port, whyNoMetrics } from './access.js';
+import { getMetricsDenialReason, type MonitorPortKind } from './access.js';
 import { monitorErrors } from './errors.js';
-import { type CountRequest, declareHttp } from './http-metrics.js';
-import { LoopWatch } from './loop-watch.js';
+import { type HttpRequestRecorder, registerHttpMetrics } from './http-metrics.js';
+import { EventLoopMonitor } from './loop-watch.js';
 import type { Metrics } from './metrics.js';
-import { type MonitorAnswer, MonitorPort } from './monitor-port.js';
-import type { LoopOptions, MetricsOptions } from './options.js';
-import { declareProcess } from './process-metrics.js';
-import { decideReadiness, type NodeFacts, type Phase, REASONS, type Readiness } from './readiness.js';
-import { StoreWatch, type WatchedStore } from './store-watch.js';
+import { MonitorHttpServer, type MonitorResponse } from './monitor-port.js';
+import type { EventLoopMonitorOptions, MetricsOptions } from './options.js';
+import { registerProcessMetrics } from './process-metrics.js';
+import {
+  decideReadiness,
+  NOT_READY_MESSAGES,
+  type NodeReadinessInputs,
+  type Readiness,
+  type ServerLifecyclePhase,
+} from './readiness.js';
+import { StoreWriteMonitor, type WatchedStore } from './store-watch.js';
 
 export const MONITOR_PATHS: readonly string[] = ['/healthz', '/readyz', '/metrics'];
 
@@ -37,22 +43,22 @@ export interface MonitorDeps {
 }
 
 /** The part of `Monitor` that an HTTP server uses. */
-export type MonitorDoor = Pick<Monitor, 'answer' | 'countRequest' | 'loop'>;
+export type MonitorHttpHooks = Pick<Monitor, 'answer' | 'countRequest' | 'loop'>;
 
 const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
-export class Monitor implements Part {
+export class Monitor implements LifecycleService {
   /**
    * The metrics registry, or undefined if metrics are disabled. Its metrics are read only while all services are
    * running.
    */
   readonly metrics: Metrics | undefined;
   /** Records an HTTP request in the metrics. Undefined if metrics are disabled. */
-  readonly countRequest: CountRequest | undefined;
+  readonly countRequest: HttpRequestRecorder | undefined;
   /** The event loop monitor. It is inactive during startup and shutdown, when blocking delays no users. */
-  readonly loop: LoopWatch;
+  readonly loop: EventLoopMonitor;
   /** A service that marks the program as running. The composition root adds it after the services that serve users. */
-  readonly running: Part = {
+  readonly running: LifecycleService = {
     start: async () => {
       this.phase = 'running';
       this.loop.start();
@@ -62,33 +68,34 @@ export class Monitor implements Part {
       this.loop.stop();
     },
   };
-  private phase: Phase = 'starting';
-  private getNodeState: (() => NodeFacts) | undefined;
-  private readonly background: Background;
-  private readonly store: StoreWatch;
-  private readonly port: MonitorPort | undefined;
+  private phase: ServerLifecyclePhase = 'starting';
+  private getNodeState: (() => NodeReadinessInputs) | undefined;
+  private readonly background: BackgroundTasks;
+  private readonly store: StoreWriteMonitor;
+  private readonly port: MonitorHttpServer | undefined;
   private readonly timeLoop: (() => Cancel) | undefined;
   private stopTiming: Cancel | undefined;
 
-  static async create(deps: MonitorDeps, options: MetricsOptions & Partial<LoopOptions>): Promise<Monitor> {
+  static async create(deps: MonitorDeps, options: MetricsOptions & Partial<EventLoopMonitorOptions>): Promise<Monitor> {
     const isOn = options['metrics.listen'] !== null || options['metrics.token'] !== null;
     return new Monitor(deps, options, isOn ? (await import('./metrics.js')).Metrics.create(deps.log) : undefined);
   }
 
   private constructor(
     private readonly deps: MonitorDeps,
-    private readonly options: MetricsOptions & Partial<LoopOptions>,
+    private readonly options: MetricsOptions & Partial<EventLoopMonitorOptions>,
     metrics: Metrics | undefined,
   ) {
     const { program, clock, log } = deps;
     const listen = options['metrics.listen'];
-    this.background = new Background({ log });
-    this.port = listen === null ? undefined : new MonitorPort((...request) => this.answer(...request, 'own'), listen);
+    this.background = new BackgroundTasks({ log });
+    this.port =
+      listen === null ? undefined : new MonitorHttpServer((...request) => this.answer(...request, 'own'), listen);
     if (metrics !== undefined) this.declareReadiness(metrics);
-    this.timeLoop = metrics && declareProcess(metrics, program, clock);
-    this.loop = new LoopWatch({ clock, log, open: deps.eventLoop, metrics }, options);
-    this.countRequest = metrics && declareHttp(metrics, clock);
-    this.store = new StoreWatch({ clock, background: this.background, metrics });
+    this.timeLoop = metrics && registerProcessMetrics(metrics, program, clock);
+    this.loop = new EventLoopMonitor({ clock, log, open: deps.eventLoop, metrics }, options);
+    this.countRequest = metrics && registerHttpMetrics(metrics, clock);
+    this.store = new StoreWriteMonitor({ clock, background: this.background, metrics });
     // Read metrics only once running: a service that has not loaded its state would report false zeros.
     this.metrics = metrics?.when(() => this.phase === 'running');
   }
@@ -122,7 +129,7 @@ export class Monitor implements Part {
     this.store.watch(store, folder);
   }
 
-  watchNode(getState: () => NodeFacts): void {
+  watchNode(getState: () => NodeReadinessInputs): void {
     this.getNodeState = getState;
   }
 
@@ -135,8 +142,8 @@ export class Monitor implements Part {
   async answer(
     path: string,
     request: Pick<IncomingMessage, 'method' | 'headers'>,
-    port: Port = 'usual',
-  ): Promise<MonitorAnswer> {
+    port: MonitorPortKind = 'usual',
+  ): Promise<MonitorResponse> {
     if (!MONITOR_PATHS.includes(path)) return errorResponse(404, 'no-such-path');
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return errorResponse(405, 'only-get', { allow: 'GET, HEAD' });
@@ -152,8 +159,8 @@ export class Monitor implements Part {
     }
   }
 
-  private async answerMetrics(port: Port, authorization: string | undefined): Promise<MonitorAnswer> {
-    const why = whyNoMetrics(this.options, port, authorization);
+  private async answerMetrics(port: MonitorPortKind, authorization: string | undefined): Promise<MonitorResponse> {
+    const why = getMetricsDenialReason(this.options, port, authorization);
     if (why === 'bad-token') return errorResponse(401, why, { 'www-authenticate': 'Bearer realm="metrics"' });
     if (why !== undefined || this.metrics === undefined) return errorResponse(404, why ?? 'off');
     const { contentType, text: body } = await this.metrics.scrape();
@@ -164,17 +171,20 @@ export class Monitor implements Part {
     const now = metrics.once(() => this.readiness());
     metrics.gauge('galaxy_ready', '1 while /readyz returns 200.', () => Number(now().ready));
     metrics.gauges('galaxy_not_ready', '1 for each reason that /readyz gives, and 0 for the others.', ['reason'], () =>
-      Object.keys(REASONS).map((reason) => [[reason], Number(now().reasons.some(({ code }) => code === reason))]),
+      Object.keys(NOT_READY_MESSAGES).map((reason) => [
+        [reason],
+        Number(now().reasons.some(({ code }) => code === reason)),
+      ]),
     );
   }
 }
 
-function json(status: number, value: object): MonitorAnswer {
+function json(status: number, value: object): MonitorResponse {
   const headers = { ...HEADERS, 'content-type': 'application/json; charset=utf-8' };
   return { status, headers, body: `${JSON.stringify(value)}\n` };
 }
 
-function text(status: number, line: string, more: Record<string, string> = {}): MonitorAnswer {
+function text(status: number, line: string, more: Record<string, string> = {}): MonitorResponse {
   return { status, headers: { ...HEADERS, 'content-type': 'text/plain; charset=utf-8', ...more }, body: `${line}\n` };
 }
 
@@ -182,6 +192,6 @@ function errorResponse(
   status: number,
   why: Parameters<typeof monitorErrors>[0],
   more?: Record<string, string>,
-): MonitorAnswer {
+): MonitorResponse {
   return text(status, describeError(monitorErrors(why)), more);
 }

@@ -1,12 +1,12 @@
 /** Options for metrics and event loop monitoring, shared by both programs. */
 import { z } from 'zod';
-import { liveOption, type OptionValues, option } from '../../runtime/config/config.js';
+import { defineLiveOption, defineOption, type OptionValues } from '../../runtime/config/config.js';
 
 /** Validation message, also used for non-strings: a bare port is a common mistake, and YAML parses it as a number. */
 const HOST_PORT = 'must be HOST:PORT, for example 127.0.0.1:9480';
 
 export const METRICS_OPTIONS = {
-  'metrics.listen': option(
+  'metrics.listen': defineOption(
     z
       .string(HOST_PORT)
       .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, HOST_PORT)
@@ -14,7 +14,7 @@ export const METRICS_OPTIONS = {
     null,
     'A separate address and port for /metrics, /healthz and /readyz. Without metrics.token everybody who reaches it can read the\nmetrics. null: none.',
   ),
-  'metrics.token': liveOption(
+  'metrics.token': defineLiveOption(
     z
       .string()
       .regex(/^[\x21-\x7e]{16,200}$/, 'must be 16 to 200 ASCII characters without a space')
@@ -27,8 +27,8 @@ export const METRICS_OPTIONS = {
 
 export type MetricsOptions = OptionValues<typeof METRICS_OPTIONS>;
 
-export const LOOP_OPTIONS = {
-  'eventLoop.heldMs': liveOption(
+export const EVENT_LOOP_OPTIONS = {
+  'eventLoop.heldMs': defineLiveOption(
     z
       .number()
       .int()
@@ -39,4 +39,4 @@ export const LOOP_OPTIONS = {
   ),
 } as const;
 
-export type LoopOptions = OptionValues<typeof LOOP_OPTIONS>;
+export type EventLoopMonitorOptions = OptionValues<typeof EVENT_LOOP_OPTIONS>;

@@ -13,7 +13,7 @@ const LOOP_EVERY_MS = 100;
 const LOOP_BUCKETS = [0.002, 0.01, 0.025, 0.1, 0.25, 1, 2.5, 10];
 
 /** Registers the process metrics, and returns a function that starts measuring event loop delay. */
-export function declareProcess(metrics: Metrics, program: string, clock: Clock): () => Cancel {
+export function registerProcessMetrics(metrics: Metrics, program: string, clock: Clock): () => Cancel {
   metrics.gauges(
     'galaxy_build_info',
     'Always 1. The labels give the program, its version and the Node.js version.',

@@ -6,7 +6,7 @@
  * not make every node unready.
  */
 
-export const REASONS = {
+export const NOT_READY_MESSAGES = {
   starting: 'The server is starting. Requests wait until it is ready.',
   stopping: 'The server is stopping.',
   standby: 'This coordinator is the standby. The active coordinator serves the network.',
@@ -19,12 +19,12 @@ export const REASONS = {
   'store-stalled': 'A write to the store has been stalled for 30 s. Check the disk.',
 } as const;
 
-export type Reason = keyof typeof REASONS;
-export type Phase = 'starting' | 'running' | 'stopping';
+export type NotReadyReason = keyof typeof NOT_READY_MESSAGES;
+export type ServerLifecyclePhase = 'starting' | 'running' | 'stopping';
 
-export const STALLED_MS = 30_000;
+export const STORE_STALL_THRESHOLD_MS = 30_000;
 
-export interface StoreFacts {
+export interface StoreWriteHealth {
   /** The result of the last write to the store. */
   lastWrite: 'saved' | 'no-space' | 'failed';
   /** How long the current write has been in progress, or 0 if there is none. */
@@ -32,7 +32,7 @@ export interface StoreFacts {
 }
 
 /** Readiness inputs that apply only to a node, not to a coordinator. */
-export interface NodeFacts {
+export interface NodeReadinessInputs {
   drain: 'serving' | 'draining' | 'drained';
   isGoingAway: boolean;
   /** Free space available for user data, or undefined if it cannot be determined. */
@@ -41,11 +41,16 @@ export interface NodeFacts {
 
 export interface Readiness {
   ready: boolean;
-  reasons: { code: Reason; message: string }[];
+  reasons: { code: NotReadyReason; message: string }[];
 }
 
-export function decideReadiness(phase: Phase, store: StoreFacts, node?: NodeFacts, isStandby = false): Readiness {
-  const holds: Record<Reason, boolean> = {
+export function decideReadiness(
+  phase: ServerLifecyclePhase,
+  store: StoreWriteHealth,
+  node?: NodeReadinessInputs,
+  isStandby = false,
+): Readiness {
+  const holds: Record<NotReadyReason, boolean> = {
     starting: phase === 'starting',
     stopping: phase === 'stopping',
     standby: isStandby,
@@ -55,8 +60,8 @@ export function decideReadiness(phase: Phase, store: StoreFacts, node?: NodeFact
     'disk-full': node?.roomBytes === 0 || store.lastWrite === 'no-space',
     'disk-unreadable': node !== undefined && node.roomBytes === undefined,
     'store-not-writable': store.lastWrite !== 'saved',
-    'store-stalled': store.writingMs >= STALLED_MS,
+    'store-stalled': store.writingMs >= STORE_STALL_THRESHOLD_MS,
   };
-  const codes = (Object.keys(REASONS) as Reason[]).filter((code) => holds[code]);
-  return { ready: codes.length === 0, reasons: codes.map((code) => ({ code, message: REASONS[code] })) };
+  const codes = (Object.keys(NOT_READY_MESSAGES) as NotReadyReason[]).filter((code) => holds[code]);
+  return { ready: codes.length === 0, reasons: codes.map((code) => ({ code, message: NOT_READY_MESSAGES[code] })) };
 }

@@ -6,10 +6,10 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../runtime/clock.js';
 import { isDomainError } from '../../runtime/errors.js';
-import type { Background } from '../../runtime/lifecycle.js';
+import type { BackgroundTasks } from '../../runtime/lifecycle.js';
 import type { Store } from '../../runtime/store/store.js';
 import type { Metrics } from './metrics.js';
-import type { StoreFacts } from './readiness.js';
+import type { StoreWriteHealth } from './readiness.js';
 
 export type WatchedStore = Pick<Store, 'commit' | 'onBatch'>;
 
@@ -17,9 +17,9 @@ const PROBE_INTERVAL_MS = 5000;
 const SIZE_EVERY_MS = 60_000;
 const BUCKETS = [0.0005, 0.002, 0.01, 0.025, 0.1, 0.25, 1, 5];
 
-export class StoreWatch {
+export class StoreWriteMonitor {
   private store: WatchedStore | undefined;
-  private lastWrite: StoreFacts['lastWrite'] = 'saved';
+  private lastWrite: StoreWriteHealth['lastWrite'] = 'saved';
   private begunAt: number | undefined;
   private endedAt = 0;
   private commits = 0;
@@ -27,7 +27,7 @@ export class StoreWatch {
   private sizeBytes: number | undefined;
   private readonly duration: { observe(seconds: number): void } | undefined;
 
-  constructor(private readonly deps: { clock: Clock; background: Background; metrics: Metrics | undefined }) {
+  constructor(private readonly deps: { clock: Clock; background: BackgroundTasks; metrics: Metrics | undefined }) {
     const { metrics } = deps;
     metrics?.total('galaxy_store_commits_total', 'Changes that were saved in the store.', () => this.commits);
     metrics?.total('galaxy_store_write_failures_total', 'Writes to the store that failed.', () => this.failures);
@@ -71,7 +71,7 @@ export class StoreWatch {
   }
 
   /** Returns the result of the last write and the duration of the current one. */
-  facts(): StoreFacts {
+  facts(): StoreWriteHealth {
     const { begunAt, lastWrite } = this;
     return { lastWrite, writingMs: begunAt === undefined ? 0 : this.deps.clock.monotonic() - begunAt };
   }

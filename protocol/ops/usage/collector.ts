@@ -9,11 +9,11 @@ import { isDomainError } from '../../runtime/errors.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import { type Random, randomHex } from '../../runtime/random.js';
 import type { Store } from '../../runtime/store/store.js';
-import { stateOf, type UsageFiles, type UsageState } from './files.js';
-import { Notes } from './notes.js';
-import { nextSlice, type SliceDeps, withUnread } from './slice.js';
-import type { StoredLog } from './stored-log.js';
-import { type Change, firstDay, USAGE_FORMAT } from './tables.js';
+import { UsageCheckpoints } from './checkpoints.js';
+import { readUsageState, type UsageFiles, type UsageState } from './files.js';
+import { filterUnreadAccounts, readNextUsageRows, type UsageLogReaderDeps } from './log-reader.js';
+import type { StoredAccountLogReader } from './stored-log.js';
+import { firstDayOfRecentPeriod, USAGE_FORMAT, type UsageRowChange } from './tables.js';
 
 const BATCH_ROWS_MAX = 10_000;
 const ACCOUNTS_PAGE = 500;
@@ -26,9 +26,9 @@ const WORK_MS = 250;
 /** Checkpoint key for the number of the last batch. All other keys start with an account id. */
 const LAST_BATCH = 'batch';
 
-export interface CollectorDeps extends Pick<SliceDeps, 'nameOf' | 'self'> {
+export interface UsageCollectorDeps extends Pick<UsageLogReaderDeps, 'nameOf' | 'self'> {
   files: UsageFiles;
-  log: StoredLog;
+  log: StoredAccountLogReader;
   store: Pick<Store, 'get' | 'commit'>;
   key(): Uint8Array;
   /** Returns the store id, which changes after a restore from a backup. */
@@ -40,7 +40,7 @@ export interface CollectorDeps extends Pick<SliceDeps, 'nameOf' | 'self'> {
   logger: Logger;
 }
 
-export class Collector {
+export class UsageCollector {
   private readonly changed = new Set<string>();
   /** Cursor of the full scan: the last account id scanned. Undefined if no scan is in progress. */
   private scanned: string | undefined = '';
@@ -49,7 +49,7 @@ export class Collector {
   hasGaps = false;
 
   constructor(
-    private readonly deps: CollectorDeps,
+    private readonly deps: UsageCollectorDeps,
     private readonly options: { keepDays: number | null },
   ) {}
 
@@ -79,9 +79,9 @@ export class Collector {
     const { files, store, clock } = this.deps;
     const key = this.deps.key();
     const { generation, isFilled } = await this.prepareFolder(key);
-    const from = firstDay(clock.now(), this.options.keepDays);
-    const notes = new Notes(store);
-    const rows = new Map<string, Change>();
+    const from = firstDayOfRecentPeriod(clock.now(), this.options.keepDays);
+    const notes = new UsageCheckpoints(store);
+    const rows = new Map<string, UsageRowChange>();
     const hasCapacity = () => !signal.aborted && Math.max(rows.size, notes.size) < BATCH_ROWS_MAX;
     let restedAt = clock.monotonic();
     const queue = [...this.changed];
@@ -113,12 +113,12 @@ export class Collector {
     return isDone;
   }
 
-  private async nextPage(notes: Notes, generation: string): Promise<string[]> {
+  private async nextPage(notes: UsageCheckpoints, generation: string): Promise<string[]> {
     const { log } = this.deps;
     const after = this.scanned ?? '';
     const page = await log.accounts(after, ACCOUNTS_PAGE);
     // On error, process the whole page; the faulty account is reported when it is read individually.
-    const unread = await withUnread({ log, notes, generation }, page).catch(() => page);
+    const unread = await filterUnreadAccounts({ log, notes, generation }, page).catch(() => page);
     // If `changed` is full, a concurrent change may have been dropped, so process the whole page.
     const due = this.changed.size < CHANGED_MAX ? unread : page;
     // Advance the cursor unless an overflow of `changed` has reset it meanwhile.
@@ -128,11 +128,15 @@ export class Collector {
   }
 
   /** Reads the next entries of one account. A corrupt log is skipped, so that the other accounts are still counted. */
-  private async sliceOf(account: string, batch: Notes, given: Pick<SliceDeps, 'key' | 'generation'>) {
+  private async sliceOf(
+    account: string,
+    batch: UsageCheckpoints,
+    given: Pick<UsageLogReaderDeps, 'key' | 'generation'>,
+  ) {
     const { log, nameOf, self, logger } = this.deps;
-    const notes = new Notes(batch);
+    const notes = new UsageCheckpoints(batch);
     try {
-      const slice = await nextSlice({ ...given, log, notes, nameOf, self }, account);
+      const slice = await readNextUsageRows({ ...given, log, notes, nameOf, self }, account);
       batch.take(notes);
       return slice;
     } catch (error) {
@@ -151,11 +155,12 @@ export class Collector {
       .update(String(this.deps.erasures?.() || ''))
       .digest('hex');
     // Reload if the folder has changed: an operator may have deleted it, as the `usage/unreadable` error advises.
-    if (!this.isLoaded || (await stateOf(files.folder))?.generation !== files.state?.generation) await files.load();
+    if (!this.isLoaded || (await readUsageState(files.folder))?.generation !== files.state?.generation)
+      await files.load();
     this.isLoaded = true;
     const { state } = files;
     if (state?.format === USAGE_FORMAT && state.source === source) {
-      const noted = await new Notes(store).find<number>(state.generation, LAST_BATCH);
+      const noted = await new UsageCheckpoints(store).find<number>(state.generation, LAST_BATCH);
       if ((noted ?? 0) <= files.lastBatch) return state;
     }
     const fresh = { format: USAGE_FORMAT, source, generation: randomHex(random, 6), merged: 0, isFilled: false };

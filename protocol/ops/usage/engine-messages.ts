@@ -1,9 +1,9 @@
 /** The request and response messages of the DuckDB child process. */
-import type { Horizon } from './layout.js';
+import type { UsageRetentionWindow } from './layout.js';
 import type { Table } from './report.js';
 import type { TableName } from './tables.js';
 
-export interface QueryWork {
+export interface UsageQueryTask {
   folder: string;
   /** Paths of the unmerged batch files, oldest first. */
   batches: string[];
@@ -13,7 +13,7 @@ export interface QueryWork {
   rowsMax: number;
 }
 
-export interface MergeWork extends Pick<QueryWork, 'folder' | 'batches'>, Horizon {
+export interface UsageMergeTask extends Pick<UsageQueryTask, 'folder' | 'batches'>, UsageRetentionWindow {
   /** Staging folder for the new files, with the same layout as `folder`. */
   work: string;
 }
@@ -24,11 +24,14 @@ export interface MergedFile {
   rows: number;
 }
 
-export type EngineRequest = { memoryMb: number; threads: number } & ({ query: QueryWork } | { merge: MergeWork });
+export type DuckDbRequest = { memoryMb: number; threads: number } & (
+  | { query: UsageQueryTask }
+  | { merge: UsageMergeTask }
+);
 
-export interface Refusal {
+export interface DuckDbFailure {
   code: 'bad-sql' | 'not-select' | 'forbidden' | 'too-big' | 'unreadable' | 'engine';
   reason: string;
 }
 
-export type EngineAnswer = { result: Table | MergedFile[] } | { refusal: Refusal };
+export type DuckDbResponse = { result: Table | MergedFile[] } | { refusal: DuckDbFailure };

@@ -4,18 +4,18 @@
  * load extensions or change settings.
  */
 import { type DuckDBConnection, DuckDBDecimalValue, type DuckDBValue } from '@duckdb/node-api';
-import type { QueryWork, Refusal } from './engine-messages.js';
+import type { DuckDbFailure, UsageQueryTask } from './engine-messages.js';
 import {
-  changedDays,
-  changedIds,
-  changedRows,
-  fromFiles,
-  loadChanges,
-  patternOf,
-  quoted,
-  unchangedRows,
+  escapeDuckDbGlob,
+  loadUsageBatches,
+  queryChangedDays,
+  quoteSqlString,
+  selectChangedIdsSql,
+  selectChangedRowsSql,
+  selectFromParquetSql,
+  selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { endsBefore, monthOf, periodPath, periodsOf } from './layout.js';
+import { getPeriodMonth, listEffectivePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
 import type { Cell, Table } from './report.js';
 import { TABLE_NAMES, type TableName } from './tables.js';
 
@@ -25,23 +25,23 @@ const TABLE_FUNCTIONS = new Set(['range', 'generate_series', 'unnest', 'repeat',
 const PLANNER = 'json_serialize_plan';
 const RESULT_CHARS_MAX = 32 * 2 ** 20;
 
-export class Refused extends Error {
-  constructor(readonly refusal: Refusal) {
+export class UsageQueryRejectedError extends Error {
+  constructor(readonly refusal: DuckDbFailure) {
     super(refusal.code);
   }
 }
 
-export async function runQuery(connection: DuckDBConnection, work: QueryWork): Promise<Table> {
+export async function runQuery(connection: DuckDBConnection, work: UsageQueryTask): Promise<Table> {
   await assertSafeSelect(connection, work.sql);
   // Load the batches before listing the daily files, because a merge deletes a batch only after writing its rows there.
-  await loadChanges(connection, work.batches);
+  await loadUsageBatches(connection, work.batches);
   // Creating a view takes time, so create only those that the query mentions.
   const named = TABLE_NAMES.filter((table) => work.sql.toLowerCase().includes(table));
   const paths: string[] = [];
   for (const table of named.length > 0 ? named : TABLE_NAMES)
     paths.push(...(await createView(connection, table, work)));
   await connection.run(`
-    SET allowed_paths = [${[...new Set([...paths, ...paths.map(patternOf)])].map(quoted).join(', ')}];
+    SET allowed_paths = [${[...new Set([...paths, ...paths.map(escapeDuckDbGlob)])].map(quoteSqlString).join(', ')}];
     SET enable_external_access = false;
     SET lock_configuration = true`);
   const result = await connection.stream(work.sql);
@@ -60,26 +60,26 @@ export async function runQuery(connection: DuckDBConnection, work: QueryWork): P
 }
 
 /** Creates a table's view and returns the paths of the files that it reads. */
-async function createView(connection: DuckDBConnection, table: TableName, { folder, from }: QueryWork) {
-  const { days, hasMoved } = await changedDays(connection, table);
-  const touched = new Set([...days, ...Array.from(days, monthOf)]);
-  const stored = (await periodsOf(folder, table)).filter((period) => !endsBefore(period, from));
-  const pathsOf = (some: string[]) => some.map((period) => periodPath(folder, table, period));
+async function createView(connection: DuckDBConnection, table: TableName, { folder, from }: UsageQueryTask) {
+  const { days, hasMoved } = await queryChangedDays(connection, table);
+  const touched = new Set([...days, ...Array.from(days, getPeriodMonth)]);
+  const stored = (await listEffectivePeriods(folder, table)).filter((period) => !periodEndsBefore(period, from));
+  const pathsOf = (some: string[]) => some.map((period) => usagePeriodFilePath(folder, table, period));
   const changed = pathsOf(stored.filter((period) => hasMoved || touched.has(period)));
   const settled = pathsOf(stored.filter((period) => !hasMoved && !touched.has(period)));
   const parts = [
-    ...(settled.length > 0 ? [fromFiles(table, settled)] : []),
-    ...(changed.length > 0 ? [unchangedRows(table, changed, changedIds(table))] : []),
-    changedRows(table, 'true'),
+    ...(settled.length > 0 ? [selectFromParquetSql(table, settled)] : []),
+    ...(changed.length > 0 ? [selectUnchangedRowsSql(table, changed, selectChangedIdsSql(table))] : []),
+    selectChangedRowsSql(table, 'true'),
   ];
-  const dayFilter = from === '' ? 'true' : `day >= DATE ${quoted(from)}`;
+  const dayFilter = from === '' ? 'true' : `day >= DATE ${quoteSqlString(from)}`;
   await connection.run(`CREATE VIEW ${table} AS FROM (${parts.join(' UNION ALL ')}) WHERE ${dayFilter}`);
   return [...settled, ...changed];
 }
 
 async function assertSafeSelect(connection: DuckDBConnection, sql: string): Promise<void> {
   // DuckDB would truncate the query at a NUL character.
-  if (sql.includes('\0')) throw new Refused({ code: 'bad-sql', reason: 'it contains a NUL character' });
+  if (sql.includes('\0')) throw new UsageQueryRejectedError({ code: 'bad-sql', reason: 'it contains a NUL character' });
   const found = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR)', [sql]);
   const tree = JSON.parse(String(found.getRows()[0]?.[0])) as {
     error_type?: string;
@@ -87,19 +87,19 @@ async function assertSafeSelect(connection: DuckDBConnection, sql: string): Prom
     statements?: unknown[];
   };
   if (tree.error_type === 'parser') throw new Error(tree.error_message);
-  if (tree.statements?.length !== 1) throw new Refused({ code: 'not-select', reason: '' });
+  if (tree.statements?.length !== 1) throw new UsageQueryRejectedError({ code: 'not-select', reason: '' });
   const open = [...tree.statements];
   while (open.length > 0) {
     const node = open.pop();
     if (typeof node !== 'object' || node === null) continue;
     const part = node as { type?: unknown; function_name?: unknown; function?: { function_name?: unknown } };
     if (typeof part.type === 'string' && /^(INSERT|UPDATE|DELETE|MERGE|COPY)\w*_NODE$/.test(part.type)) {
-      throw new Refused({ code: 'not-select', reason: '' });
+      throw new UsageQueryRejectedError({ code: 'not-select', reason: '' });
     }
     const isTable = part.type === 'TABLE_FUNCTION';
     const name = String(isTable ? part.function?.function_name : part.function_name).toLowerCase();
     if (isTable ? !TABLE_FUNCTIONS.has(name) : name === PLANNER) {
-      throw new Refused({ code: 'forbidden', reason: `the function ${name}` });
+      throw new UsageQueryRejectedError({ code: 'forbidden', reason: `the function ${name}` });
     }
     for (const inner of Object.values(node)) open.push(inner);
   }

@@ -3,26 +3,26 @@
  * files.
  */
 import type { DuckDBConnection } from '@duckdb/node-api';
-import { type ColumnType, columnsOf, TABLE_NAMES, type TableName } from './tables.js';
+import { type ColumnType, getUsageColumns, TABLE_NAMES, type TableName } from './tables.js';
 
 /** The table of unmerged changes. It has its own schema, so that table listings do not show it. */
 const CHANGES = 'batches.changes';
 
-export function quoted(text: string): string {
+export function quoteSqlString(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
 /** Escapes wildcard characters in a path, because DuckDB treats paths as glob patterns. */
-export function patternOf(path: string): string {
+export function escapeDuckDbGlob(path: string): string {
   return path.replace(/[*?[]/g, '[$&]');
 }
 
 function pathList(paths: readonly string[]): string {
-  return `[${paths.map((path) => quoted(patternOf(path))).join(', ')}]`;
+  return `[${paths.map((path) => quoteSqlString(escapeDuckDbGlob(path))).join(', ')}]`;
 }
 
-export function columnList(table: TableName): string {
-  return columnsOf(table)
+export function sqlColumnList(table: TableName): string {
+  return getUsageColumns(table)
     .map(({ name }) => `"${name}"`)
     .join(', ');
 }
@@ -31,18 +31,18 @@ export function columnList(table: TableName): string {
  * Returns a SELECT over Parquet files. Hive partitioning is off, or a parent folder named like `day=1` would become a
  * column.
  */
-export function fromFiles(table: TableName, paths: readonly string[]): string {
-  return `SELECT ${columnList(table)} FROM read_parquet(${pathList(paths)}, hive_partitioning = false)`;
+export function selectFromParquetSql(table: TableName, paths: readonly string[]): string {
+  return `SELECT ${sqlColumnList(table)} FROM read_parquet(${pathList(paths)}, hive_partitioning = false)`;
 }
 
 /** Loads the latest version of each row in the batches. */
-export async function loadChanges(connection: DuckDBConnection, batches: readonly string[]): Promise<void> {
+export async function loadUsageBatches(connection: DuckDBConnection, batches: readonly string[]): Promise<void> {
   const types = new Map<string, ColumnType>([
     ['table', 'VARCHAR'],
     ['batch', 'BIGINT'],
     ['moved', 'BOOLEAN'],
     ['gone', 'BOOLEAN'],
-    ...TABLE_NAMES.flatMap(columnsOf).map(({ name, type }) => [name, type] as const),
+    ...TABLE_NAMES.flatMap(getUsageColumns).map(({ name, type }) => [name, type] as const),
   ]);
   const all = [...types];
   await connection.run(
@@ -65,7 +65,7 @@ export async function loadChanges(connection: DuckDBConnection, batches: readonl
  * Returns the days for which a table has changes. `hasMoved` means that a row's earlier version may be stored under any
  * other day.
  */
-export async function changedDays(
+export async function queryChangedDays(
   connection: DuckDBConnection,
   table: TableName,
 ): Promise<{ days: Set<string>; hasMoved: boolean }> {
@@ -76,15 +76,15 @@ export async function changedDays(
   return { days: new Set(rows.map(([day]) => String(day))), hasMoved: rows.some(([, moved]) => moved === true) };
 }
 
-export function changedIds(table: TableName, where = 'true'): string {
+export function selectChangedIdsSql(table: TableName, where = 'true'): string {
   return `SELECT id FROM ${CHANGES} WHERE "table" = '${table}' AND ${where}`;
 }
 
-export function changedRows(table: TableName, where: string): string {
-  return `SELECT ${columnList(table)} FROM ${CHANGES} WHERE "table" = '${table}' AND gone IS NOT TRUE AND ${where}`;
+export function selectChangedRowsSql(table: TableName, where: string): string {
+  return `SELECT ${sqlColumnList(table)} FROM ${CHANGES} WHERE "table" = '${table}' AND gone IS NOT TRUE AND ${where}`;
 }
 
 /** Returns SQL that selects the rows of these files whose ids are not in the subquery `ids`. */
-export function unchangedRows(table: TableName, paths: readonly string[], ids: string): string {
-  return `SELECT * FROM (${fromFiles(table, paths)}) ANTI JOIN (${ids}) USING (id)`;
+export function selectUnchangedRowsSql(table: TableName, paths: readonly string[], ids: string): string {
+  return `SELECT * FROM (${selectFromParquetSql(table, paths)}) ANTI JOIN (${ids}) USING (id)`;
 }

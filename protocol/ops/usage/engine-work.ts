@@ -1,10 +1,10 @@
 /** Runs one request on an in-memory database in the DuckDB process, and reduces its errors to one line. */
 import { DuckDBInstance } from '@duckdb/node-api';
 import { mergeBatches } from './engine-merge.js';
-import type { EngineAnswer, EngineRequest, Refusal } from './engine-messages.js';
-import { Refused, runQuery } from './engine-query.js';
+import type { DuckDbFailure, DuckDbRequest, DuckDbResponse } from './engine-messages.js';
+import { runQuery, UsageQueryRejectedError } from './engine-query.js';
 
-export async function workOn(request: EngineRequest): Promise<EngineAnswer> {
+export async function executeDuckDbRequest(request: DuckDbRequest): Promise<DuckDbResponse> {
   try {
     return { result: await work(request) };
   } catch (error) {
@@ -12,7 +12,7 @@ export async function workOn(request: EngineRequest): Promise<EngineAnswer> {
   }
 }
 
-async function work(request: EngineRequest) {
+async function work(request: DuckDbRequest) {
   const instance = await DuckDBInstance.create(':memory:', {
     memory_limit: `${request.memoryMb}MiB`,
     threads: String(request.threads),
@@ -36,8 +36,8 @@ async function work(request: EngineRequest) {
   }
 }
 
-function toFailure(error: unknown, request: EngineRequest): Refusal {
-  if (error instanceof Refused) return error.refusal;
+function toFailure(error: unknown, request: DuckDbRequest): DuckDbFailure {
+  if (error instanceof UsageQueryRejectedError) return error.refusal;
   const message = error instanceof Error ? error.message : String(error);
   // Drop the part of DuckDB's message that quotes the query and points to the error.
   const reason = (message.split(/\n+LINE \d+:/)[0] ?? '').replace(/\s+/g, ' ').replace(/[.!? ]+$/, '');

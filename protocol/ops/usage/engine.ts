@@ -7,7 +7,7 @@ import { fork } from 'node:child_process';
 import { availableParallelism, constants, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../runtime/clock.js';
-import type { EngineAnswer, EngineRequest, MergedFile, MergeWork, QueryWork } from './engine-messages.js';
+import type { DuckDbRequest, DuckDbResponse, MergedFile, UsageMergeTask, UsageQueryTask } from './engine-messages.js';
 import { usageErrors } from './errors.js';
 import type { Table } from './report.js';
 
@@ -26,27 +26,27 @@ const STDERR_CHARS_MAX = 4096;
  * Executes a DuckDB request.
  * @throws `usage/too-slow`, `usage/engine`
  */
-export type Runner = (request: EngineRequest, timeMs: number, signal?: AbortSignal) => Promise<EngineAnswer>;
+export type DuckDbRunner = (request: DuckDbRequest, timeMs: number, signal?: AbortSignal) => Promise<DuckDbResponse>;
 
-export class Engine {
-  constructor(private readonly run: Runner) {}
+export class UsageQueryEngine {
+  constructor(private readonly run: DuckDbRunner) {}
 
   /**
    * Runs a read-only SQL query within the given limits.
    * @throws `usage/bad-sql`, `…/not-select`, `…/forbidden`, `…/too-slow`, `…/too-big`, `…/unreadable`, `…/engine`
    */
-  query(work: Omit<QueryWork, 'rowsMax'>, limits: QueryLimits, signal?: AbortSignal): Promise<Table> {
+  query(work: Omit<UsageQueryTask, 'rowsMax'>, limits: QueryLimits, signal?: AbortSignal): Promise<Table> {
     const { timeMs, memoryMb, rowsMax } = limits;
     const threads = Math.min(availableParallelism(), THREADS_MAX);
     return this.execute({ query: { ...work, rowsMax }, memoryMb, threads }, timeMs, signal) as Promise<Table>;
   }
 
-  merge(merge: MergeWork, signal: AbortSignal): Promise<MergedFile[]> {
+  merge(merge: UsageMergeTask, signal: AbortSignal): Promise<MergedFile[]> {
     const { timeMs, memoryMb } = MERGE_LIMITS;
     return this.execute({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedFile[]>;
   }
 
-  private async execute(request: EngineRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {
+  private async execute(request: DuckDbRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {
     const response = await this.run(request, timeMs, signal);
     if ('result' in response) return response.result;
     const { folder } = 'merge' in request ? request.merge : request.query;
@@ -55,14 +55,14 @@ export class Engine {
 }
 
 /** Creates a runner that forks a process per request. Each request settles only after its process has exited. */
-export function inChildProcess(clock: Pick<Clock, 'after'>): Runner {
+export function createDuckDbProcessRunner(clock: Pick<Clock, 'after'>): DuckDbRunner {
   return async (request, timeMs, signal) => {
     signal?.throwIfAborted();
     const entry = fileURLToPath(new URL('./engine-main.js', import.meta.url));
     // Do not inherit the environment, which may contain secrets.
     const child = fork(entry, [], { execArgv: [], env: { TZ: 'UTC' }, stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
     if ('merge' in request) lowerPriority(child.pid);
-    let response: EngineAnswer | undefined;
+    let response: DuckDbResponse | undefined;
     let hasTimedOut = false;
     let stderr = '';
     const kill = () => void child.kill('SIGKILL');
@@ -75,7 +75,7 @@ export function inChildProcess(clock: Pick<Clock, 'after'>): Runner {
       if (stderr.length < STDERR_CHARS_MAX) stderr += chunk.toString();
     });
     child.once('message', (message) => {
-      response = message as EngineAnswer;
+      response = message as DuckDbResponse;
       kill();
     });
     const end = await new Promise<string>((resolve) => {

@@ -4,28 +4,28 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { z } from 'zod';
-import { makeFolders, syncPath } from '../../runtime/folders.js';
-import { Limit } from '../../runtime/waiting/limit.js';
-import type { Engine } from './engine.js';
+import { createFoldersDurably, syncPath } from '../../runtime/folders.js';
+import { Semaphore } from '../../runtime/waiting/semaphore.js';
+import type { UsageQueryEngine } from './engine.js';
 import type { MergedFile } from './engine-messages.js';
 import {
-  BATCHES,
-  type Batch,
-  batchesOf,
-  batchName,
-  endsBefore,
-  filesOf,
-  firstBatches,
-  type Horizon,
-  ifMissing,
-  periodPath,
-  STATE,
-  WORK,
+  fallbackIfFileMissing,
+  listStoredPeriods,
+  listUsageBatches,
+  periodEndsBefore,
+  takeBatchesWithinLimit,
+  USAGE_BATCH_FOLDER,
+  USAGE_STAGING_FOLDER,
+  USAGE_STATE_FILE,
+  type UsageBatchFile,
+  type UsageRetentionWindow,
+  usageBatchFileName,
+  usagePeriodFilePath,
 } from './layout.js';
-import { type Change, TABLE_NAMES } from './tables.js';
+import { TABLE_NAMES, type UsageRowChange } from './tables.js';
 
 /** Maximum amount of batches in one merge, about 700,000 rows. */
-export const MERGED_MAX = { count: 1000, bytes: 48 * 2 ** 20 };
+export const MERGE_BATCH_LIMITS = { count: 1000, bytes: 48 * 2 ** 20 };
 
 const stateFile = z.object({
   format: z.number(),
@@ -45,8 +45,8 @@ export type UsageState = z.output<typeof stateFile>;
  * Reads the usage folder's state file. Undefined if it is missing or corrupt, in which case the whole folder is
  * ignored.
  */
-export async function stateOf(folder: string): Promise<UsageState | undefined> {
-  const text = await readFile(join(folder, STATE), 'utf8').catch(ifMissing(''));
+export async function readUsageState(folder: string): Promise<UsageState | undefined> {
+  const text = await readFile(join(folder, USAGE_STATE_FILE), 'utf8').catch(fallbackIfFileMissing(''));
   try {
     return stateFile.parse(JSON.parse(text));
   } catch {
@@ -56,14 +56,14 @@ export async function stateOf(folder: string): Promise<UsageState | undefined> {
 
 export class UsageFiles {
   /** The batches that wait for a merge, the oldest first. */
-  batches: Batch[] = [];
+  batches: UsageBatchFile[] = [];
   private current: UsageState | undefined;
   /** Mutex for merging and resetting the folder. Batches can still be added meanwhile. */
-  private readonly filesLock = new Limit(1);
-  private readonly saving = new Limit(1);
+  private readonly filesLock = new Semaphore(1);
+  private readonly saving = new Semaphore(1);
 
   constructor(
-    private readonly deps: { engine: Pick<Engine, 'merge'> },
+    private readonly deps: { engine: Pick<UsageQueryEngine, 'merge'> },
     readonly folder: string,
   ) {}
 
@@ -78,11 +78,11 @@ export class UsageFiles {
   /** Loads the state and pending batches from disk. If a batch is missing, the state is discarded. */
   load(): Promise<void> {
     return this.filesLock.run(async () => {
-      const state = await stateOf(this.folder);
+      const state = await readUsageState(this.folder);
       const merged = state?.merged ?? 0;
-      const all = await batchesOf(this.folder);
+      const all = await listUsageBatches(this.folder);
       for (const { number, path } of all) if (number <= merged) await rm(path, { force: true });
-      await rm(join(this.folder, WORK), { recursive: true, force: true });
+      await rm(join(this.folder, USAGE_STAGING_FOLDER), { recursive: true, force: true });
       this.batches = all.filter(({ number }) => number > merged);
       this.current = this.batches.every(({ number }, index) => number === merged + index + 1) ? state : undefined;
     });
@@ -93,12 +93,12 @@ export class UsageFiles {
     return this.filesLock.run(async () => {
       this.current = undefined;
       this.batches = [];
-      await makeFolders(this.folder, 0o700);
-      for (const name of [STATE, BATCHES, WORK, ...TABLE_NAMES]) {
+      await createFoldersDurably(this.folder, 0o700);
+      for (const name of [USAGE_STATE_FILE, USAGE_BATCH_FOLDER, USAGE_STAGING_FOLDER, ...TABLE_NAMES]) {
         await rm(join(this.folder, name), { recursive: true, force: true });
-        if (name === STATE) await syncPath(this.folder);
+        if (name === USAGE_STATE_FILE) await syncPath(this.folder);
       }
-      await this.write(STATE, JSON.stringify(state));
+      await this.write(USAGE_STATE_FILE, JSON.stringify(state));
       this.current = state;
     });
   }
@@ -107,31 +107,31 @@ export class UsageFiles {
     return this.saving.run(async () => {
       if (this.current === undefined) return;
       const state = { ...this.current, ...change };
-      await this.write(STATE, JSON.stringify(state));
+      await this.write(USAGE_STATE_FILE, JSON.stringify(state));
       this.current = state;
     });
   }
 
   /** Durably writes a batch of changes, which must have distinct ids. */
-  async add(changes: Iterable<Change>, nowMs: number): Promise<void> {
+  async add(changes: Iterable<UsageRowChange>, nowMs: number): Promise<void> {
     const number = this.lastBatch + 1;
     const lines = Array.from(changes, (change) => `${JSON.stringify({ ...change, batch: number })}\n`);
     const bytes = await promisify(gzip)(lines.join(''), { level: 3 });
-    const name = join(BATCHES, batchName(number));
+    const name = join(USAGE_BATCH_FOLDER, usageBatchFileName(number));
     await this.write(name, bytes);
     this.batches.push({ number, path: join(this.folder, name), bytes: bytes.length, writtenAt: nowMs });
   }
 
   /** Merges the oldest batches into the daily files, and combines those of past months into monthly files. */
-  merge(horizon: Horizon, signal: AbortSignal): Promise<void> {
+  merge(horizon: UsageRetentionWindow, signal: AbortSignal): Promise<void> {
     return this.filesLock.run(async () => {
       const { folder } = this;
-      const batches = firstBatches(this.batches, MERGED_MAX);
+      const batches = takeBatchesWithinLimit(this.batches, MERGE_BATCH_LIMITS);
       const last = batches.at(-1);
       if (last === undefined) return;
-      await makeFolders(join(folder, WORK), 0o700);
+      await createFoldersDurably(join(folder, USAGE_STAGING_FOLDER), 0o700);
       // Give DuckDB its own staging folder, so that an orphaned process cannot interfere with a later merge.
-      const work = await mkdtemp(join(folder, WORK, 'merge-'));
+      const work = await mkdtemp(join(folder, USAGE_STAGING_FOLDER, 'merge-'));
       try {
         const paths = batches.map(({ path }) => path);
         const merged = await this.deps.engine.merge({ folder, work, batches: paths, ...horizon }, signal);
@@ -152,8 +152,9 @@ export class UsageFiles {
   expire(from: string): Promise<void> {
     return this.filesLock.run(async () => {
       for (const table of TABLE_NAMES) {
-        for (const period of await filesOf(this.folder, table)) {
-          if (endsBefore(period, from)) await rm(periodPath(this.folder, table, period), { force: true });
+        for (const period of await listStoredPeriods(this.folder, table)) {
+          if (periodEndsBefore(period, from))
+            await rm(usagePeriodFilePath(this.folder, table, period), { force: true });
         }
       }
     });
@@ -164,22 +165,22 @@ export class UsageFiles {
    */
   private async replace({ table, period, rows }: MergedFile, work: string): Promise<void> {
     const { folder } = this;
-    await makeFolders(join(folder, table), 0o700);
+    await createFoldersDurably(join(folder, table), 0o700);
     if (rows > 0) {
-      await syncPath(periodPath(work, table, period));
-      await rename(periodPath(work, table, period), periodPath(folder, table, period));
+      await syncPath(usagePeriodFilePath(work, table, period));
+      await rename(usagePeriodFilePath(work, table, period), usagePeriodFilePath(folder, table, period));
       await syncPath(join(folder, table));
     }
-    for (const one of await filesOf(folder, table)) {
-      if (one.startsWith(period) && (one !== period || rows === 0)) await rm(periodPath(folder, table, one));
+    for (const one of await listStoredPeriods(folder, table)) {
+      if (one.startsWith(period) && (one !== period || rows === 0)) await rm(usagePeriodFilePath(folder, table, one));
     }
     if (rows === 0) await syncPath(join(folder, table));
   }
 
   private async write(name: string, content: string | Uint8Array): Promise<void> {
     const target = join(this.folder, name);
-    const temporary = join(this.folder, WORK, name === STATE ? 'state' : 'batch');
-    for (const path of [temporary, target]) await makeFolders(dirname(path), 0o700);
+    const temporary = join(this.folder, USAGE_STAGING_FOLDER, name === USAGE_STATE_FILE ? 'state' : 'batch');
+    for (const path of [temporary, target]) await createFoldersDurably(dirname(path), 0o700);
     await writeFile(temporary, content, { mode: 0o600 });
     await syncPath(temporary);
     await rename(temporary, target);

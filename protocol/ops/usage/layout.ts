@@ -10,56 +10,56 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { firstDay, type TableName } from './tables.js';
+import { firstDayOfRecentPeriod, type TableName } from './tables.js';
 
 export const USAGE_FOLDER = 'usage';
-export const BATCHES = 'new';
-export const WORK = 'work';
-export const STATE = 'state.json';
+export const USAGE_BATCH_FOLDER = 'new';
+export const USAGE_STAGING_FOLDER = 'work';
+export const USAGE_STATE_FILE = 'state.json';
 
 const FEW_DAYS = 100;
 /** Days to wait before combining a month's files, by which time most of its jobs have finished. */
 const SETTLING_DAYS = 7;
 
-export interface Batch {
+export interface UsageBatchFile {
   number: number;
   path: string;
   bytes: number;
   writtenAt: number;
 }
 
-export function batchName(number: number): string {
+export function usageBatchFileName(number: number): string {
   return `${String(number).padStart(12, '0')}.ndjson.gz`;
 }
 
 /** Returns the path of a table's file for a period, which is a day (YYYY-MM-DD) or a month (YYYY-MM). */
-export function periodPath(folder: string, table: TableName, period: string): string {
+export function usagePeriodFilePath(folder: string, table: TableName, period: string): string {
   return join(folder, table, `${period}.parquet`);
 }
 
-export function monthOf(period: string): string {
+export function getPeriodMonth(period: string): string {
   return period.slice(0, 7);
 }
 
 /** Whether the whole period is before the day `from`. */
-export function endsBefore(period: string, from: string): boolean {
+export function periodEndsBefore(period: string, from: string): boolean {
   return period < from.slice(0, period.length);
 }
 
 /** Lists the periods for which a table has a file, in order. A month's days sort before the month. */
-export async function filesOf(folder: string, table: TableName): Promise<string[]> {
+export async function listStoredPeriods(folder: string, table: TableName): Promise<string[]> {
   const names = await namesIn(join(folder, table));
   return names.flatMap((name) => /^(\d{4}-\d\d(?:-\d\d)?)\.parquet$/.exec(name)?.[1] ?? []);
 }
 
 /** Lists the periods to read, omitting days that a monthly file supersedes. */
-export async function periodsOf(folder: string, table: TableName): Promise<string[]> {
-  const all = new Set(await filesOf(folder, table));
-  return [...all].filter((period) => period === monthOf(period) || !all.has(monthOf(period)));
+export async function listEffectivePeriods(folder: string, table: TableName): Promise<string[]> {
+  const all = new Set(await listStoredPeriods(folder, table));
+  return [...all].filter((period) => period === getPeriodMonth(period) || !all.has(getPeriodMonth(period)));
 }
 
 /** The date boundaries for retaining and compacting usage rows. */
-export interface Horizon {
+export interface UsageRetentionWindow {
   /** The first day that is kept. */
   from: string;
   /** The days of the months before this one are merged into one file each. */
@@ -70,25 +70,31 @@ export interface Horizon {
  * Computes the retention and compaction boundaries. Each file costs a query as much as thousands of rows, so past
  * months are compacted, unless retention is short enough to expire day by day.
  */
-export function horizonOf(nowMs: number, keepDays: number | null): Horizon {
+export function getUsageRetentionWindow(nowMs: number, keepDays: number | null): UsageRetentionWindow {
   const isFew = keepDays !== null && keepDays <= FEW_DAYS;
-  return { from: firstDay(nowMs, keepDays), openMonth: isFew ? '' : monthOf(firstDay(nowMs, SETTLING_DAYS)) };
+  return {
+    from: firstDayOfRecentPeriod(nowMs, keepDays),
+    openMonth: isFew ? '' : getPeriodMonth(firstDayOfRecentPeriod(nowMs, SETTLING_DAYS)),
+  };
 }
 
 /** Lists the batch files, oldest first. */
-export async function batchesOf(folder: string): Promise<Batch[]> {
-  const batches: Batch[] = [];
-  for (const name of await namesIn(join(folder, BATCHES))) {
+export async function listUsageBatches(folder: string): Promise<UsageBatchFile[]> {
+  const batches: UsageBatchFile[] = [];
+  for (const name of await namesIn(join(folder, USAGE_BATCH_FOLDER))) {
     if (!/^\d{12}\.ndjson\.gz$/.test(name)) continue;
-    const path = join(folder, BATCHES, name);
-    const found = await stat(path).catch(ifMissing(undefined));
+    const path = join(folder, USAGE_BATCH_FOLDER, name);
+    const found = await stat(path).catch(fallbackIfFileMissing(undefined));
     if (found) batches.push({ number: Number(name.slice(0, 12)), path, bytes: found.size, writtenAt: found.mtimeMs });
   }
   return batches;
 }
 
 /** Returns the leading batches that fit within the limits, and always at least one. */
-export function firstBatches(batches: readonly Batch[], max: { count: number; bytes: number }): Batch[] {
+export function takeBatchesWithinLimit(
+  batches: readonly UsageBatchFile[],
+  max: { count: number; bytes: number },
+): UsageBatchFile[] {
   let bytes = 0;
   return batches.filter((batch, index) => {
     bytes += batch.bytes;
@@ -96,7 +102,7 @@ export function firstBatches(batches: readonly Batch[], max: { count: number; by
   });
 }
 
-export function ifMissing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
+export function fallbackIfFileMissing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
   return (error) => {
     if (error.code === 'ENOENT') return instead;
     throw error;
@@ -104,5 +110,5 @@ export function ifMissing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
 }
 
 async function namesIn(folder: string): Promise<string[]> {
-  return (await readdir(folder).catch(ifMissing([]))).sort();
+  return (await readdir(folder).catch(fallbackIfFileMissing([]))).sort();
 }

@@ -1,7 +1,7 @@
 /** The built-in usage reports, each with its description, SQL and chart. */
 import { usageErrors } from './errors.js';
 import type { ReportInfo } from './report.js';
-import { firstDay } from './tables.js';
+import { firstDayOfRecentPeriod } from './tables.js';
 
 interface Report extends ReportInfo {
   sql: string;
@@ -147,7 +147,7 @@ const REPORTS: Report[] = [
   },
 ];
 
-export function reportList(): ReportInfo[] {
+export function listUsageReports(): ReportInfo[] {
   return REPORTS.map(({ name, title, about, plot }) => ({ name, title, about, plot }));
 }
 
@@ -155,7 +155,7 @@ export function reportList(): ReportInfo[] {
  * Builds the SQL of a named report. `keepDays` is the retention period.
  * @throws `usage/no-such-report`, `usage/bad-days`
  */
-export function reportQuery(
+export function buildUsageReportQuery(
   name: string,
   { days, keepDays, nowMs }: { days: number | null; keepDays: number | null; nowMs: number },
 ): { info: ReportInfo; sql: string; from: string } {
@@ -165,9 +165,9 @@ export function reportQuery(
   }
   if (days !== null && !(Number.isInteger(days) && days > 0)) throw usageErrors('bad-days', { days });
   const { sql, isCumulative, ...info } = report;
-  const retainedFrom = firstDay(nowMs, keepDays);
-  const requestedFrom = days === null ? retainedFrom : firstDay(nowMs, Math.min(days, keepDays ?? days));
+  const retainedFrom = firstDayOfRecentPeriod(nowMs, keepDays);
+  const requestedFrom = days === null ? retainedFrom : firstDayOfRecentPeriod(nowMs, Math.min(days, keepDays ?? days));
   if (!isCumulative) return { info, sql, from: requestedFrom };
-  const whole = sql.replace('$today', `DATE '${firstDay(nowMs, 1)}'`);
+  const whole = sql.replace('$today', `DATE '${firstDayOfRecentPeriod(nowMs, 1)}'`);
   return { info, sql: `FROM (${whole}) WHERE day::VARCHAR >= '${requestedFrom}' ORDER BY day`, from: retainedFrom };
 }

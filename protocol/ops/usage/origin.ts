@@ -4,7 +4,7 @@
  * these pure functions use heuristics.
  */
 import type { InvocationRecord, JobRecord } from '../../account/records.js';
-import { derivedId, ID_EPOCH_MS } from '../../wire/ids.js';
+import { deriveEntityId, ID_EPOCH_MS } from '../../wire/ids.js';
 
 /** An original record's id is generated within this time of its `createdAt`, except just after a start. */
 const SAME_MOMENT_MS = 1000;
@@ -19,7 +19,7 @@ export function isCopiedJob(job: JobRecord, writtenAt: number): boolean {
   return job.outcome ? job.outcome.endedAt < writtenAt : Object.keys(job.attempts).length === 0;
 }
 
-export function isCopiedRun(run: InvocationRecord, writtenAt: number): boolean {
+export function isCopiedInvocation(run: InvocationRecord, writtenAt: number): boolean {
   return !hasOwnId(run) && run.ended !== undefined && run.ended.endedAt < writtenAt;
 }
 
@@ -35,7 +35,7 @@ function hasOwnId({ id, createdAt }: { id: string; createdAt: number }): boolean
 /** Whether any output id is derived from the job's id. That is true of originals, but not of copies. */
 function hasOwnOutputs({ id, outputs, outputCollections = {} }: JobRecord): boolean {
   return (
-    Object.entries(outputs).some(([name, outputId]) => outputId === derivedId(id, name)) ||
-    Object.entries(outputCollections).some(([name, outputId]) => outputId === derivedId(id, `collection/${name}`))
+    Object.entries(outputs).some(([name, outputId]) => outputId === deriveEntityId(id, name)) ||
+    Object.entries(outputCollections).some(([name, outputId]) => outputId === deriveEntityId(id, `collection/${name}`))
   );
 }

@@ -4,27 +4,27 @@
  * peers, so all values are clamped to what DuckDB accepts.
  */
 import { createHmac } from 'node:crypto';
-import type { Content } from '../../account/content.js';
-import { isUnable } from '../../account/outcome-rank.js';
+import type { DatasetContent } from '../../account/content.js';
+import { wasUnableToRun } from '../../account/outcome-rank.js';
 import type { AccountRecord, InvocationRecord, JobRecord } from '../../account/records.js';
 import { withoutControlCharacters } from '../../runtime/text/text.js';
-import { dayOf, type RowOf } from './tables.js';
+import { toUtcDateString, type UsageRow } from './tables.js';
 
-export const USER_TOOL = '(user tool)';
+export const USER_TOOL_LABEL = '(user tool)';
 /** Label for deriving the pseudonym key from the network key or a node's own key. */
-export const KEY_PURPOSE = 'usage pseudonyms';
+export const PSEUDONYM_KEY_LABEL = 'usage pseudonyms';
 
 /** Matches the ids of user-defined tools, which are UUIDs. */
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const DATATYPE = /^[a-z0-9][a-z0-9_.-]{0,31}$/;
 const LAST_MS = Date.UTC(2200, 0, 1);
 
-export function usageKey(networkKeyHex: string): Uint8Array {
-  return createHmac('sha256', Buffer.from(networkKeyHex, 'hex')).update(KEY_PURPOSE).digest();
+export function deriveUsagePseudonymKey(networkKeyHex: string): Uint8Array {
+  return createHmac('sha256', Buffer.from(networkKeyHex, 'hex')).update(PSEUDONYM_KEY_LABEL).digest();
 }
 
 /** Returns a stable keyed pseudonym for an id. It cannot be reversed without the key. */
-export function pseudonym(key: Uint8Array, kind: string, id: string): string {
+export function derivePseudonym(key: Uint8Array, kind: string, id: string): string {
   // User pseudonyms have 12 characters, which DuckDB groups fastest and which suffices for the number of users.
   return createHmac('sha256', key)
     .update(`${kind}/${id}`)
@@ -32,12 +32,12 @@ export function pseudonym(key: Uint8Array, kind: string, id: string): string {
     .slice(0, kind === 'user' ? 12 : 20);
 }
 
-export interface Whose {
+export interface UsageRowIdentity {
   id: string;
   user: string | null;
 }
 
-export interface JobFacts extends Whose {
+export interface JobUsageContext extends UsageRowIdentity {
   nameOf(peer: string): string | undefined;
   bytesIn: number | null;
   /** Total size of the job's discovered outputs. */
@@ -48,7 +48,7 @@ export interface JobFacts extends Whose {
 
 type Outcome = NonNullable<JobRecord['outcome']>;
 
-export function jobRow(job: JobRecord, context: JobFacts): RowOf<'jobs'> {
+export function toJobUsageRow(job: JobRecord, context: JobUsageContext): UsageRow<'jobs'> {
   const { outcome } = job;
   const attempts = Object.values(job.attempts).sort((a, b) => a.startedAt - b.startedAt);
   const isCached = job.copiedFrom !== undefined;
@@ -62,13 +62,13 @@ export function jobRow(job: JobRecord, context: JobFacts): RowOf<'jobs'> {
   const bytesOut = Object.values(outcome?.outputs ?? {}).reduce((sum, { size }) => sum + size, context.bytesFound);
   return {
     id: context.id,
-    day: dayOf(clampTime(job.createdAt)),
+    day: toUtcDateString(clampTime(job.createdAt)),
     user_id: context.user,
-    tool: isOwnTool ? USER_TOOL : text(job.tool),
+    tool: isOwnTool ? USER_TOOL_LABEL : text(job.tool),
     tool_version: isOwnTool ? null : text(job.toolVersion),
     node: executor === undefined ? null : text(context.nameOf(executor) ?? calledThen ?? executor),
     state,
-    failure: outcome && state === 'error' ? failureOf(outcome, attempts.length) : null,
+    failure: outcome && state === 'error' ? classifyJobFailure(outcome, attempts.length) : null,
     attempts: Math.max(attempts.length, startedAt === null ? 0 : 1),
     submitted_at: clampTime(job.createdAt),
     started_at: startedAt === null ? null : clampTime(startedAt),
@@ -101,27 +101,31 @@ const FAILURES: [kind: string, said: RegExp][] = [
   ['other', /^The (job was ended|outputs could not be saved):/],
 ];
 
-export function failureOf(
+export function classifyJobFailure(
   outcome: Pick<Outcome, 'state' | 'message' | 'exitCode' | 'startedAt' | 'unable'>,
   attempts: number,
 ): string {
-  if (isUnable(outcome)) return 'unable';
+  if (wasUnableToRun(outcome)) return 'unable';
   const known = FAILURES.find(([, pattern]) => pattern.test(outcome.message ?? ''));
   if (known) return known[0];
   if (outcome.exitCode !== null) return 'tool';
   return outcome.startedAt === null && attempts === 0 ? 'not_started' : 'other';
 }
 
-export interface Happening extends Whose {
+export interface UsageLifecycleEvent extends UsageRowIdentity {
   event: 'made' | 'purged';
   at: number;
 }
 
-function eventColumns({ id, user, event, at }: Happening) {
-  return { id, day: dayOf(clampTime(at)), user_id: user, event, happened_at: clampTime(at) };
+function eventColumns({ id, user, event, at }: UsageLifecycleEvent) {
+  return { id, day: toUtcDateString(clampTime(at)), user_id: user, event, happened_at: clampTime(at) };
 }
 
-export function storageRow(content: Content, isCopy: boolean, event: Happening): RowOf<'storage'> {
+export function toStorageUsageRow(
+  content: DatasetContent,
+  isCopy: boolean,
+  event: UsageLifecycleEvent,
+): UsageRow<'storage'> {
   return {
     ...eventColumns(event),
     datatype: DATATYPE.test(content.extension) ? content.extension : '(other)',
@@ -130,17 +134,20 @@ export function storageRow(content: Content, isCopy: boolean, event: Happening):
   };
 }
 
-export function accountRow({ email }: Pick<AccountRecord, 'email'>, event: Happening): RowOf<'accounts'> {
+export function toAccountUsageRow(
+  { email }: Pick<AccountRecord, 'email'>,
+  event: UsageLifecycleEvent,
+): UsageRow<'accounts'> {
   return { ...eventColumns(event), is_visitor: email === '' };
 }
 
-export function runRow(
+export function toInvocationUsageRow(
   { createdAt, ended }: InvocationRecord,
-  context: Whose & { workflow: string; steps: number | undefined },
-): RowOf<'workflow_runs'> {
+  context: UsageRowIdentity & { workflow: string; steps: number | undefined },
+): UsageRow<'workflow_runs'> {
   return {
     id: context.id,
-    day: dayOf(clampTime(createdAt)),
+    day: toUtcDateString(clampTime(createdAt)),
     user_id: context.user,
     workflow_id: context.workflow,
     steps: amount(context.steps),

@@ -3,21 +3,27 @@
  * from the cache, and a view can be ahead of the disk.
  */
 
-import { type Entry, timeOf } from '../../account/entry.js';
+import { type AccountLogEntry, getStampTime } from '../../account/entry.js';
 import type { StoredRecord } from '../../account/patch.js';
-import type { RecordKind, Records } from '../../account/records.js';
+import type { RecordKind, RecordsByKind } from '../../account/records.js';
 import type { AccountLog } from '../../log/account-log.js';
-import { REDUCER_VERSION } from '../../log/fold.js';
 import { parseHybridTime } from '../../log/hybrid-clock.js';
-import { toPlain } from '../../log/merge.js';
-import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from '../../log/namespaces.js';
-import { accountRow, positionRow, RowReader, segmentRow } from '../../log/rows.js';
+import { toPlainRecord } from '../../log/merge.js';
+import {
+  getEntryStoreKey,
+  getRecordStoreKey,
+  keyRangeUnder,
+  LOG_NAMESPACE,
+  parseSegmentKey,
+} from '../../log/namespaces.js';
+import { REDUCER_VERSION } from '../../log/reduce.js';
+import { accountRowSchema, LogRowReader, positionRowSchema, segmentRowSchema } from '../../log/rows.js';
 import { decodeEntry } from '../../log/segment.js';
-import { WRONG_CLOCK_MS } from '../../runtime/cautious-clock.js';
+import { CLOCK_ERROR_THRESHOLD_MS } from '../../runtime/cautious-clock.js';
 import type { Store } from '../../runtime/store/store.js';
 
-export interface Found<K extends RecordKind> {
-  record: Records[K];
+export interface RecordWithWriteInfo<K extends RecordKind> {
+  record: RecordsByKind[K];
   /** When the record was first written to the log. */
   writtenAt: number;
   writer: string;
@@ -27,12 +33,12 @@ export interface Found<K extends RecordKind> {
   contentStamp: string | undefined;
 }
 
-export function msOf(stampOrTime: string): number {
-  return parseHybridTime(timeOf(stampOrTime))?.ms ?? 0;
+export function hybridTimeToMs(stampOrTime: string): number {
+  return parseHybridTime(getStampTime(stampOrTime))?.ms ?? 0;
 }
 
-export class StoredLog {
-  private readonly rows: RowReader;
+export class StoredAccountLogReader {
+  private readonly rows: LogRowReader;
 
   constructor(
     private readonly deps: {
@@ -41,7 +47,7 @@ export class StoredLog {
     },
     options: { folder: string },
   ) {
-    this.rows = new RowReader(options);
+    this.rows = new LogRowReader(options);
   }
 
   /** A page of accounts, in the order of their ids. */
@@ -67,8 +73,8 @@ export class StoredLog {
     const [first, last] = [page[0], page.at(-1)];
     if (first === undefined || last === undefined) return [];
     const ends: [string, number][] = [];
-    for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: below(last).lt })) {
-      ends.push([segment, this.rows.json(positionRow, ns, segment, bytes).seq]);
+    for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: keyRangeUnder(last).lt })) {
+      ends.push([segment, this.rows.json(positionRowSchema, ns, segment, bytes).seq]);
     }
     return ends;
   }
@@ -76,8 +82,9 @@ export class StoredLog {
   /** Returns the writer ids of the node's processes that have written to the account. */
   async writersAt(node: string, account: string): Promise<Set<string>> {
     const writers = new Set<string>();
-    for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, below(account))) {
-      if (this.rows.json(segmentRow, LOG_NAMESPACE.segment, text, bytes).node === node) writers.add(text.slice(-16));
+    for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, keyRangeUnder(account))) {
+      if (this.rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, bytes).node === node)
+        writers.add(text.slice(-16));
     }
     return writers;
   }
@@ -85,7 +92,7 @@ export class StoredLog {
   /** Rebuilds the account's records from its entries if a different reducer version produced them. */
   async refold(account: string): Promise<void> {
     const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
-    const row = bytes && this.rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
+    const row = bytes && this.rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
     if (row && row.reducer !== REDUCER_VERSION) await this.deps.log().view(account);
   }
 
@@ -93,12 +100,12 @@ export class StoredLog {
    * Reads an inclusive range of a segment's entries.
    * @throws `log/corrupt`
    */
-  async entries(segment: string, from: number, through: number): Promise<Entry[]> {
+  async entries(segment: string, from: number, through: number): Promise<AccountLogEntry[]> {
     const ns = LOG_NAMESPACE.entry;
     const key = parseSegmentKey(segment);
     if (key === undefined) throw this.rows.corrupt(ns, segment, 'its key is not a valid segment key');
-    const entries: Entry[] = [];
-    const range = { gte: entryKey(segment, from), lte: entryKey(segment, through) };
+    const entries: AccountLogEntry[] = [];
+    const range = { gte: getEntryStoreKey(segment, from), lte: getEntryStoreKey(segment, through) };
     for await (const [name, row] of this.deps.store.iterate(ns, range)) {
       entries.push(decodeEntry(key, this.rows.entry(name, row).bytes));
     }
@@ -107,14 +114,18 @@ export class StoredLog {
   }
 
   /** Reads a record. Returns undefined if the entry that creates it has not arrived. */
-  async record<K extends RecordKind>(account: string, kind: K, id: string): Promise<Found<K> | undefined> {
-    const key = recordKey(account, kind, id);
+  async record<K extends RecordKind>(
+    account: string,
+    kind: K,
+    id: string,
+  ): Promise<RecordWithWriteInfo<K> | undefined> {
+    const key = getRecordStoreKey(account, kind, id);
     const bytes = await this.deps.store.get(LOG_NAMESPACE.record, key);
     const stored = bytes && this.rows.record(key, bytes);
     if (stored?.created === undefined) return undefined;
     return {
-      record: toPlain(stored) as unknown as Records[K],
-      writtenAt: firstWritten(stored, msOf(stored.created)),
+      record: toPlainRecord(stored) as unknown as RecordsByKind[K],
+      writtenAt: firstWritten(stored, hybridTimeToMs(stored.created)),
       writer: stored.created.slice(16),
       isRepeated: stored.last.createdAt?.[0] !== stored.created,
       contentStamp: stored.best.content?.stamp,
@@ -132,5 +143,5 @@ export class StoredLog {
  */
 function firstWritten({ applied, last }: StoredRecord, stampMs: number): number {
   const createdAt = last.createdAt?.[1];
-  return stampMs > applied + WRONG_CLOCK_MS && typeof createdAt === 'number' ? createdAt : stampMs;
+  return stampMs > applied + CLOCK_ERROR_THRESHOLD_MS && typeof createdAt === 'number' ? createdAt : stampMs;
 }

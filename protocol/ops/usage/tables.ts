@@ -1,5 +1,5 @@
 /**
- * The tables of usage records. docs/USAGE.md, `query --schema`, the files on the disk and the types of the rows all follow from
+ * The tables of usage records. docs/operate/usage.md, `query --schema`, the files on the disk and the types of the rows all follow from
  * this one definition. It imports nothing, because the process of DuckDB loads it at each start.
  */
 
@@ -29,7 +29,7 @@ interface TableSpec {
 const USER = ['VARCHAR', 'The pseudonym of the user. It is NULL once the account is purged.'] as const;
 const ID = ['VARCHAR', 'The pseudonym of this row.'] as const;
 
-export const TABLES = {
+export const USAGE_TABLES = {
   jobs: {
     about: 'One row for each submitted job.',
     columns: {
@@ -98,18 +98,18 @@ export const TABLES = {
   },
 } as const satisfies Record<string, TableSpec>;
 
-export type TableName = keyof typeof TABLES;
-export const TABLE_NAMES = Object.keys(TABLES) as TableName[];
+export type TableName = keyof typeof USAGE_TABLES;
+export const TABLE_NAMES = Object.keys(USAGE_TABLES) as TableName[];
 
-type Columns<T extends TableName> = (typeof TABLES)[T]['columns'];
-export type RowOf<T extends TableName> = { id: string; day: string } & {
+type Columns<T extends TableName> = (typeof USAGE_TABLES)[T]['columns'];
+export type UsageRow<T extends TableName> = { id: string; day: string } & {
   [C in keyof Columns<T>]: Columns<T>[C] extends readonly [infer Type extends ColumnType, string]
     ? Values[Type] | null
     : never;
 };
 
 /** The new version of a usage row. It replaces the row with the same id, so writing it is idempotent. */
-export type Change = {
+export type UsageRowChange = {
   id: string;
   day: string;
   table: TableName;
@@ -119,21 +119,21 @@ export type Change = {
   gone?: boolean;
 };
 
-export function columnsOf(table: TableName): { name: string; type: ColumnType; about: string }[] {
-  const { columns }: TableSpec = TABLES[table];
+export function getUsageColumns(table: TableName): { name: string; type: ColumnType; about: string }[] {
+  const { columns }: TableSpec = USAGE_TABLES[table];
   return Object.entries(columns).map(([name, [type, about]]) => ({ name, type, about }));
 }
 
 const DAY_MS = 86_400_000;
 
 /** Formats a time as YYYY-MM-DD in UTC. */
-export function dayOf(ms: number): string {
+export function toUtcDateString(ms: number): string {
   return new Date(ms).toISOString().slice(0, 10);
 }
 
 /**
  * Returns the first date of the last `days` days, including today. For null, returns '', which sorts before every date.
  */
-export function firstDay(nowMs: number, days: number | null): string {
-  return days === null ? '' : dayOf(Math.max(0, nowMs - (days - 1) * DAY_MS));
+export function firstDayOfRecentPeriod(nowMs: number, days: number | null): string {
+  return days === null ? '' : toUtcDateString(Math.max(0, nowMs - (days - 1) * DAY_MS));
 }

@@ -9,24 +9,24 @@ import type { AccountLog } from '../../log/account-log.js';
 import { type Cancel, sleep } from '../../runtime/clock.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError } from '../../runtime/errors.js';
-import { Background, type Part } from '../../runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
 import type { Store } from '../../runtime/store/store.js';
-import { pauseAfter } from '../../runtime/waiting/backoff.js';
+import { getExponentialDelayMs } from '../../runtime/waiting/backoff.js';
 import { within } from '../../runtime/waiting/deadline.js';
-import { Limit } from '../../runtime/waiting/limit.js';
-import { Wakeup } from '../../runtime/waiting/wakeup.js';
-import { answerOf, LOADED_MAX } from './answers.js';
-import { Collector, type CollectorDeps } from './collector.js';
-import { Engine, inChildProcess, QUERY_LIMITS, type Runner } from './engine.js';
+import { Semaphore } from '../../runtime/waiting/semaphore.js';
+import { WakeupSignal } from '../../runtime/waiting/wakeup.js';
+import { UsageCollector, type UsageCollectorDeps } from './collector.js';
+import { createDuckDbProcessRunner, type DuckDbRunner, QUERY_LIMITS, UsageQueryEngine } from './engine.js';
 import { usageErrors } from './errors.js';
-import { MERGED_MAX, UsageFiles } from './files.js';
-import { type Batch, type Horizon, horizonOf, USAGE_FOLDER } from './layout.js';
-import { reportList, reportQuery } from './named-reports.js';
+import { MERGE_BATCH_LIMITS, UsageFiles } from './files.js';
+import { getUsageRetentionWindow, USAGE_FOLDER, type UsageBatchFile, type UsageRetentionWindow } from './layout.js';
+import { buildUsageReportQuery, listUsageReports } from './named-reports.js';
+import { QUERY_BATCH_LIMITS, queryUsageTables } from './query.js';
 import type { ReportInfo, Reports, Table } from './report.js';
-import { StoredLog } from './stored-log.js';
+import { StoredAccountLogReader } from './stored-log.js';
 
-export const COLLECT_AFTER_MS = 5000;
-export const MERGE_AFTER_MS = 600_000;
+export const USAGE_COLLECT_DELAY_MS = 5000;
+export const USAGE_MERGE_DELAY_MS = 600_000;
 /** How long a query waits for new log entries to be read. */
 const FRESH_WITHIN_MS = 5000;
 const STOP_WITHIN_MS = 2000;
@@ -38,10 +38,10 @@ const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
 const BATCHES_MAX = 2000;
 const REPORTS_WAITING_MAX = 32;
 
-export interface UsageDeps extends Omit<CollectorDeps, 'files' | 'log' | 'store'> {
+export interface UsageDeps extends Omit<UsageCollectorDeps, 'files' | 'log' | 'store'> {
   folder: DataFolder;
   /** Executes DuckDB requests. Defaults to child processes. */
-  runner?: Runner;
+  runner?: DuckDbRunner;
   /** Returns the account log. Not called before startup. */
   log(): Pick<AccountLog, 'vector' | 'view' | 'ownerOf' | 'onApplied'>;
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
@@ -54,27 +54,31 @@ export interface UsageOptions {
 }
 
 /** Returns the time until the batches should be merged, or undefined if there are none. */
-export function mergeInMs(batches: readonly Batch[], now: { ms: number; isFilling: boolean }): number | undefined {
+export function getUsageMergeDelayMs(
+  batches: readonly UsageBatchFile[],
+  now: { ms: number; isFilling: boolean },
+): number | undefined {
   const [oldest] = batches;
   if (oldest === undefined) return undefined;
   const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0);
   // A backfill touches all days, and each merge rewrites them, so wait for a full set of batches.
-  if (now.isFilling) return bytes >= MERGED_MAX.bytes || batches.length >= MERGED_MAX.count ? 0 : MERGE_AFTER_MS;
-  if (bytes >= LOADED_MAX.bytes / 8 || batches.length >= LOADED_MAX.count / 4) return 0;
+  if (now.isFilling)
+    return bytes >= MERGE_BATCH_LIMITS.bytes || batches.length >= MERGE_BATCH_LIMITS.count ? 0 : USAGE_MERGE_DELAY_MS;
+  if (bytes >= QUERY_BATCH_LIMITS.bytes / 8 || batches.length >= QUERY_BATCH_LIMITS.count / 4) return 0;
   const ageMs = now.ms - oldest.writtenAt;
   // Use the absolute age, because batches appear to be in the future after the clock is set back.
-  return Math.abs(ageMs) >= MERGE_AFTER_MS ? 0 : MERGE_AFTER_MS - ageMs;
+  return Math.abs(ageMs) >= USAGE_MERGE_DELAY_MS ? 0 : USAGE_MERGE_DELAY_MS - ageMs;
 }
 
-export class Usage implements Part, Reports {
-  private readonly engine: Engine;
+export class Usage implements LifecycleService, Reports {
+  private readonly engine: UsageQueryEngine;
   private readonly files: UsageFiles;
-  private readonly collector: Collector;
-  private readonly background: Background;
-  private readonly changes: Wakeup;
-  private readonly merges: Wakeup;
-  private readonly steps = new Limit(1);
-  private readonly reports = new Limit(1, { max: REPORTS_WAITING_MAX, full: () => usageErrors('busy') });
+  private readonly collector: UsageCollector;
+  private readonly background: BackgroundTasks;
+  private readonly changes: WakeupSignal;
+  private readonly merges: WakeupSignal;
+  private readonly steps = new Semaphore(1);
+  private readonly reports = new Semaphore(1, { max: REPORTS_WAITING_MAX, full: () => usageErrors('busy') });
   private unsubscribe: Cancel | undefined;
   private isFilling = false;
   private stopping: Promise<void> | undefined;
@@ -84,13 +88,13 @@ export class Usage implements Part, Reports {
     private readonly options: UsageOptions,
   ) {
     const { folder, clock, logger } = deps;
-    this.engine = new Engine(deps.runner ?? inChildProcess(clock));
+    this.engine = new UsageQueryEngine(deps.runner ?? createDuckDbProcessRunner(clock));
     this.files = new UsageFiles({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
-    const log = new StoredLog(deps, { folder: folder.file('store') });
-    this.collector = new Collector({ ...deps, log, files: this.files }, options);
-    this.background = new Background({ log: logger });
-    this.changes = new Wakeup(clock);
-    this.merges = new Wakeup(clock);
+    const log = new StoredAccountLogReader(deps, { folder: folder.file('store') });
+    this.collector = new UsageCollector({ ...deps, log, files: this.files }, options);
+    this.background = new BackgroundTasks({ log: logger });
+    this.changes = new WakeupSignal(clock);
+    this.merges = new WakeupSignal(clock);
   }
 
   async start(): Promise<void> {
@@ -103,19 +107,23 @@ export class Usage implements Part, Reports {
   }
 
   list(): ReportInfo[] {
-    return reportList();
+    return listUsageReports();
   }
 
   /**
    * Runs a named report over the last `days` days.
-   * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of `Engine.query`
+   * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of `UsageQueryEngine.query`
    */
   async run(name: string, days: number | null): Promise<Table> {
-    const { sql, from } = reportQuery(name, { days, keepDays: this.options.keepDays, nowMs: this.deps.clock.now() });
+    const { sql, from } = buildUsageReportQuery(name, {
+      days,
+      keepDays: this.options.keepDays,
+      nowMs: this.deps.clock.now(),
+    });
     return this.reports.run(async () => {
       await this.refresh();
       const request = { folder: this.files.folder, sql, from, limits: QUERY_LIMITS };
-      return (await this.tracked((signal) => answerOf(this.engine, request, signal))).table;
+      return (await this.tracked((signal) => queryUsageTables(this.engine, request, signal))).table;
     });
   }
 
@@ -144,8 +152,8 @@ export class Usage implements Part, Reports {
     });
   }
 
-  private get horizon(): Horizon {
-    return horizonOf(this.deps.clock.now(), this.options.keepDays);
+  private get horizon(): UsageRetentionWindow {
+    return getUsageRetentionWindow(this.deps.clock.now(), this.options.keepDays);
   }
 
   private begin(): void {
@@ -161,13 +169,13 @@ export class Usage implements Part, Reports {
 
   private async collectWhenChanged(signal: AbortSignal): Promise<void> {
     if (this.collector.isIdle) await this.changes.wait(signal);
-    await sleep(this.deps.clock, COLLECT_AFTER_MS, signal);
+    await sleep(this.deps.clock, USAGE_COLLECT_DELAY_MS, signal);
     if (!this.collector.isIdle) await this.collect(signal);
   }
 
   private async mergeWhenDue(signal: AbortSignal): Promise<void> {
     const { files, isFilling } = this;
-    const inMs = mergeInMs(files.batches, { ms: this.deps.clock.now(), isFilling });
+    const inMs = getUsageMergeDelayMs(files.batches, { ms: this.deps.clock.now(), isFilling });
     if (inMs === 0) return files.merge(this.horizon, signal);
     if (this.options.keepDays === null) return this.merges.wait(signal, inMs);
     await files.expire(this.horizon.from);
@@ -202,7 +210,7 @@ export class Usage implements Part, Reports {
         } catch (error) {
           signal.throwIfAborted();
           this.deps.logger.warn({ err: error }, failureMessage);
-          await sleep(this.deps.clock, pauseAfter(failures++, RETRY), signal);
+          await sleep(this.deps.clock, getExponentialDelayMs(failures++, RETRY), signal);
         }
       }
     });

@@ -5,26 +5,29 @@
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import type { WorkflowVersionRecord } from '../../account/records.js';
-import { derivedId } from '../../wire/ids.js';
+import { deriveEntityId } from '../../wire/ids.js';
 
 /** Upper limit on the steps of a workflow and on the jobs of a step, well above real values. */
-export const MARKS_MAX = 100_000;
+export const TRACKED_WORKFLOW_JOBS_MAX = 100_000;
 const DEFINITION_BYTES_MAX = 16 * 1024 * 1024;
 
 interface Definition {
   steps?: Record<string, { subworkflow?: Definition } | null> | null;
 }
 
-export function jobOfStep(run: string, step: number | string, number: number): string {
-  return derivedId(run, `step/${step}/job/${number}`);
+export function computeWorkflowStepJobId(run: string, step: number | string, number: number): string {
+  return deriveEntityId(run, `step/${step}/job/${number}`);
 }
 
 /**
  * The number of steps of the subworkflow that `path` leads to, from the outermost step inwards. It is undefined while parts of
  * the definition are missing, and 0 for a definition that cannot be read.
  */
-export async function stepsAt(version: WorkflowVersionRecord, path: readonly number[]): Promise<number | undefined> {
-  if (path.length === 0) return Math.min(version.steps, MARKS_MAX);
+export async function countSubworkflowSteps(
+  version: WorkflowVersionRecord,
+  path: readonly number[],
+): Promise<number | undefined> {
+  if (path.length === 0) return Math.min(version.steps, TRACKED_WORKFLOW_JOBS_MAX);
   const parts = version.definition ?? [];
   if (parts.length < version.parts) return undefined;
   try {
@@ -32,7 +35,7 @@ export async function stepsAt(version: WorkflowVersionRecord, path: readonly num
     const bytes = await promisify(gunzip)(compressed, { maxOutputLength: DEFINITION_BYTES_MAX });
     let inner = JSON.parse(bytes.toString()) as Definition | undefined;
     for (const step of path) inner = inner?.steps?.[step]?.subworkflow;
-    return Math.min(Object.keys(inner?.steps ?? {}).length, MARKS_MAX);
+    return Math.min(Object.keys(inner?.steps ?? {}).length, TRACKED_WORKFLOW_JOBS_MAX);
   } catch {
     return 0;
   }

@@ -10,8 +10,8 @@ import { type Document, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { writeDurably } from '../data-folder.js';
 import { DomainError, defineErrors } from '../errors.js';
-import { nearMiss } from '../text/near-miss.js';
-import { check, sentenceOf } from '../text/schema-words.js';
+import { findClosestName } from '../text/near-miss.js';
+import { formatSchemaProblem, validateWithSchema } from '../text/schema-messages.js';
 import { decodeText, type Encoding } from '../text/text-file.js';
 
 export const configErrors = defineErrors('config', {
@@ -72,7 +72,7 @@ export type OptionSpecs = Record<string, OptionSpec>;
 
 export type OptionValues<T extends OptionSpecs> = { -readonly [K in keyof T]: z.output<T[K]['schema']> };
 
-export function option<S extends z.ZodType>(
+export function defineOption<S extends z.ZodType>(
   schema: S,
   value: z.output<S>,
   doc: string,
@@ -82,8 +82,8 @@ export function option<S extends z.ZodType>(
 }
 
 /** Declares an option that can change at run time. Its consumers must apply changes; test that in test/integration/options. */
-export function liveOption<S extends z.ZodType>(...declared: Parameters<typeof option<S>>): OptionSpec<S> {
-  return { ...option(...declared), live: true };
+export function defineLiveOption<S extends z.ZodType>(...declared: Parameters<typeof defineOption<S>>): OptionSpec<S> {
+  return { ...defineOption(...declared), live: true };
 }
 
 export interface ConfigSources {
@@ -96,12 +96,12 @@ export interface ConfigSources {
   flags: Record<string, unknown>;
 }
 
-export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'run time';
+export type OptionValueSource = 'default' | 'file' | 'environment' | 'flag' | 'run time';
 
-export interface ReadConfig<T extends OptionSpecs> {
+export interface ConfigReadResult<T extends OptionSpecs> {
   /** The merged option values. Invalid values are skipped. */
   values: OptionValues<T>;
-  origins: Record<string, Origin>;
+  origins: Record<string, OptionValueSource>;
   /** Options whose value in the file is overridden by a flag or environment variable. */
   overruled: string[];
   problems: DomainError[];
@@ -115,9 +115,9 @@ export function loadConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
 }
 
 /** Like `loadConfig`, but collects problems instead of throwing, and reports the source of each value. */
-export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSources): ReadConfig<T> {
+export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSources): ConfigReadResult<T> {
   const values: Record<string, unknown> = {};
-  const origins: Record<string, Origin> = {};
+  const origins: Record<string, OptionValueSource> = {};
   const problems: DomainError[] = [];
   for (const [name, spec] of Object.entries(specs)) {
     values[name] = structuredClone(spec.default);
@@ -131,9 +131,9 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
       problems.push(error);
     }
   };
-  const accept = (name: string, raw: unknown, origin: Origin, source: string) =>
+  const accept = (name: string, raw: unknown, origin: OptionValueSource, source: string) =>
     collectProblem(() => {
-      values[name] = checkedValue(specs, name, raw, source);
+      values[name] = validateOptionValue(specs, name, raw, source);
       origins[name] = origin;
     });
   const { file, environmentPrefix: prefix } = sources;
@@ -145,11 +145,16 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
   const inFile = Object.entries(values).filter(([name]) => origins[name] === 'file');
   for (const [variable, text] of Object.entries(sources.environment)) {
     if (!variable.startsWith(prefix) || text === undefined) continue;
-    const name = Object.keys(specs).find((known) => environmentName(prefix, known) === variable);
+    const name = Object.keys(specs).find((known) => toEnvironmentVariableName(prefix, known) === variable);
     if (name === undefined) {
       problems.push(configErrors('unknown-option', { option: variable, source: 'the environment', hint: '' }));
     } else
-      accept(name, fromText(specs[name] as OptionSpec, text), 'environment', `the environment variable ${variable}`);
+      accept(
+        name,
+        parseOptionText(specs[name] as OptionSpec, text),
+        'environment',
+        `the environment variable ${variable}`,
+      );
   }
   for (const [name, raw] of Object.entries(sources.flags)) {
     if (raw !== undefined) accept(name, raw, 'flag', 'the command line');
@@ -162,19 +167,19 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
  * Validates and parses an option's value.
  * @throws `config/unknown-option`, `config/bad-value`
  */
-export function checkedValue(specs: OptionSpecs, name: string, raw: unknown, source: string): unknown {
+export function validateOptionValue(specs: OptionSpecs, name: string, raw: unknown, source: string): unknown {
   const spec = Object.hasOwn(specs, name) ? specs[name] : undefined;
   if (spec === undefined) {
-    const near = nearMiss(name, Object.keys(specs), Math.max(2, name.length / 4));
+    const near = findClosestName(name, Object.keys(specs), Math.max(2, name.length / 4));
     throw configErrors('unknown-option', { option: name, source, hint: near ? ` Did you mean "${near}"?` : '' });
   }
-  const { data, problem } = check(spec.schema, raw);
+  const { data, problem } = validateWithSchema(spec.schema, raw);
   if (problem === undefined) return data;
-  throw configErrors('bad-value', { option: name, source, reason: sentenceOf(problem, '').trim() });
+  throw configErrors('bad-value', { option: name, source, reason: formatSchemaProblem(problem, '').trim() });
 }
 
 /** Returns an option's environment variable name, for example `GALAXY_NODE_JOBS_SLOTS` for `jobs.slots`. */
-export function environmentName(prefix: string, name: string): string {
+export function toEnvironmentVariableName(prefix: string, name: string): string {
   return (
     prefix +
     name
@@ -187,7 +192,7 @@ export function environmentName(prefix: string, name: string): string {
 /**
  * Converts a flag or environment string to the option's type. Parses it as YAML unless the schema accepts it as it is.
  */
-export function fromText(spec: OptionSpec, text: string): unknown {
+export function parseOptionText(spec: OptionSpec, text: string): unknown {
   if (spec.schema.safeParse(text).success) return text;
   const document = parseDocument(text);
   // For invalid YAML, let the schema report the raw text instead of using a partial parse.
@@ -235,7 +240,7 @@ export function renderConfig<T extends OptionSpecs>(specs: T, values: OptionValu
  * @throws The errors of `loadConfig`
  */
 export function setInConfig<T extends OptionSpecs>(specs: T, text: string, name: string, value: unknown): string {
-  checkedValue(specs, name, value, 'the command line');
+  validateOptionValue(specs, name, value, 'the command line');
   const document = parseDocument(text);
   const nested = name.split('.');
   // Update the option in place, in nested or dotted form. A new option is added in dotted form.

@@ -1,5 +1,5 @@
 /**
- * The options of a running process, and the only way to change them (docs/decisions/043-live-options.md).
+ * The options of a running process, and the only way to change them (docs/design/decisions/043-live-options.md).
  * A change has two phases. First comes everything that can fail: validation, reading referenced files and writing the
  * configuration file. Then all values and derived settings are switched synchronously. A rejected change has no effect,
  * and no request sees a partial one.
@@ -7,29 +7,29 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../clock.js';
 import { describeError } from '../errors.js';
-import type { Part } from '../lifecycle.js';
+import type { LifecycleService } from '../lifecycle.js';
 import type { Logger } from '../logging/logger.js';
-import { orAborted, within } from '../waiting/deadline.js';
-import { Limit } from '../waiting/limit.js';
+import { raceWithAbortSignal, within } from '../waiting/deadline.js';
+import { Semaphore } from '../waiting/semaphore.js';
 import {
   type ConfigSources,
-  checkedValue,
   configErrors,
   type OptionSpecs,
+  type OptionValueSource,
   type OptionValues,
-  type Origin,
   readConfig,
+  validateOptionValue,
   writeToConfig,
 } from './config.js';
 
 /** The sources of a process that was configured in code. It has no file, so changes last until it stops. */
-export const NO_SOURCES: ConfigSources = { environment: {}, environmentPrefix: '-', flags: {} };
+export const EMPTY_CONFIG_SOURCES: ConfigSources = { environment: {}, environmentPrefix: '-', flags: {} };
 
 /** Time limit for preparing a change, so that a hung network share cannot block all later changes. */
 const PREPARE_MS = 30_000;
 const WAITING_MAX = 32;
 
-export interface OptionSet {
+export interface OptionChangeResult {
   option: string;
   value: unknown;
   /** The configuration file's path, or null if the process has none. */
@@ -37,43 +37,46 @@ export interface OptionSet {
   /** Whether the value takes effect immediately. False if it needs a restart. */
   taken: boolean;
   /** Set if a flag or environment variable will override the file at the next reload or start. */
-  overruledBy?: Origin;
+  overruledBy?: OptionValueSource;
 }
 
-export interface Reloaded {
+export interface ConfigReloadResult {
   changed: string[];
   needRestart: string[];
   /** Options whose value in the file is overridden by a flag or environment variable. */
   overruled: string[];
 }
 
-export interface InForce {
+export interface EffectiveConfig {
   file: string | null;
   /**
    * Each option's effective value, with secrets shown as `true`. `next` is the value after a reload or restart, if
    * different.
    */
-  options: Record<string, { value: unknown; origin: Origin; next?: { value: unknown }; overruled?: boolean }>;
+  options: Record<
+    string,
+    { value: unknown; origin: OptionValueSource; next?: { value: unknown }; overruled?: boolean }
+  >;
   /** Why the configuration file would be rejected on reload, or null if it is valid. */
   problem: string | null;
 }
 
 /** Applies a prepared option change. It must not throw, and may return a promise for follow-up work. */
-export type Apply = () => unknown;
+export type ApplyOptionChange = () => unknown;
 
 interface Preparer<V> {
   names: readonly (keyof V)[];
-  prepare(next: V): Promise<Apply>;
+  prepare(next: V): Promise<ApplyOptionChange>;
 }
 
-export class LiveOptions<T extends OptionSpecs> implements Part {
+export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
   /** The values as configured. The program may resolve some in `values`, such as a URL with port 0. */
   private readonly configured: Record<string, unknown>;
-  private readonly origins: Record<string, Origin>;
+  private readonly origins: Record<string, OptionValueSource>;
   private readonly followers: (() => void)[] = [];
   private readonly preparers: Preparer<OptionValues<T>>[] = [];
-  private readonly listeners: { names: readonly (keyof T)[]; tell: Apply }[] = [];
-  private readonly mutex = new Limit(1, { max: WAITING_MAX, full: () => configErrors('busy') });
+  private readonly listeners: { names: readonly (keyof T)[]; tell: ApplyOptionChange }[] = [];
+  private readonly mutex = new Semaphore(1, { max: WAITING_MAX, full: () => configErrors('busy') });
   private readonly stopping = new AbortController();
 
   /** `values` is updated in place, so code that reads an option on demand gets the current value. */
@@ -81,7 +84,7 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
     private readonly deps: { log: Logger; clock: Clock },
     private readonly specs: T,
     private readonly values: OptionValues<T>,
-    private readonly sources: ConfigSources = NO_SOURCES,
+    private readonly sources: ConfigSources = EMPTY_CONFIG_SOURCES,
   ) {
     this.configured = structuredClone(values);
     this.origins = readConfig(specs, sources).origins;
@@ -98,7 +101,7 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
   }
 
   /** Registers a listener that is called after any of the named options has changed. */
-  onChange(names: readonly (keyof T)[], listener: Apply): void {
+  onChange(names: readonly (keyof T)[], listener: ApplyOptionChange): void {
     this.listeners.push({ names, tell: listener });
   }
 
@@ -106,7 +109,7 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
    * Registers a hook for options that refer to files or depend on each other. It runs before they change, and at every
    * reload since the files may have changed. It must have no side effects, and throws to reject the change.
    */
-  prepare(names: readonly (keyof T)[], prepare: (next: OptionValues<T>) => Promise<Apply>): void {
+  prepare(names: readonly (keyof T)[], prepare: (next: OptionValues<T>) => Promise<ApplyOptionChange>): void {
     this.preparers.push({ names, prepare });
   }
 
@@ -115,16 +118,16 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
    * actor in the log.
    * @throws `config/*`, `folder/unwritable`, or the errors of `prepare` hooks
    */
-  set(name: string, value: unknown, by?: string): Promise<OptionSet> {
+  set(name: string, value: unknown, by?: string): Promise<OptionChangeResult> {
     return this.change(name, value, 'write', by);
   }
 
   /**
    * Like `set`, for a command that writes the file itself: it calls with `check` before writing and `take` afterwards.
    */
-  change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<OptionSet> {
+  change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<OptionChangeResult> {
     return this.serialise(async () => {
-      const value = checkedValue(this.specs, name, raw, 'this change');
+      const value = validateOptionValue(this.specs, name, raw, 'this change');
       const taken = this.specs[name]?.live === true;
       const changes = taken && !isDeepStrictEqual(value, this.configured[name]) ? { [name]: value } : {};
       const prepared = await this.prepared(changes, false);
@@ -148,7 +151,7 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
   }
 
   /** Reloads all sources. If the result is invalid, nothing changes, and the error is logged and thrown. */
-  reload(): Promise<Reloaded> {
+  reload(): Promise<ConfigReloadResult> {
     const { log } = this.deps;
     const reloading = this.serialise(async () => {
       const hasFile = this.sources.file !== undefined;
@@ -172,10 +175,10 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
     });
   }
 
-  inForce(): InForce {
+  inForce(): EffectiveConfig {
     const { file = null } = this.sources;
     const { values, overruled, problems } = readConfig(this.specs, this.sources);
-    const options: InForce['options'] = {};
+    const options: EffectiveConfig['options'] = {};
     for (const name of Object.keys(this.specs)) {
       const differs = file !== null && problems.length === 0 && !isDeepStrictEqual(values[name], this.configured[name]);
       options[name] = {
@@ -201,18 +204,22 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
     });
   }
 
-  private async prepared(changes: Record<string, unknown>, isReload: boolean): Promise<Apply[]> {
+  private async prepared(changes: Record<string, unknown>, isReload: boolean): Promise<ApplyOptionChange[]> {
     const next = { ...this.values, ...changes };
     const affected = this.preparers.filter(({ names }) => isReload || names.some((name) => name in changes));
     if (affected.length === 0) return [];
     const { signal } = this.stopping;
     const late = () => (signal.aborted ? signal.reason : configErrors('slow', { seconds: PREPARE_MS / 1000 }));
     return within(this.deps.clock, PREPARE_MS, signal, (limit) =>
-      orAborted(Promise.all(affected.map(({ prepare }) => prepare(next))), limit, late),
+      raceWithAbortSignal(Promise.all(affected.map(({ prepare }) => prepare(next))), limit, late),
     );
   }
 
-  private async apply(changes: Record<string, unknown>, prepared: Apply[], by: string | undefined): Promise<void> {
+  private async apply(
+    changes: Record<string, unknown>,
+    prepared: ApplyOptionChange[],
+    by: string | undefined,
+  ): Promise<void> {
     const { log } = this.deps;
     const lines = Object.entries(changes).map(([option, to]) =>
       this.specs[option]?.secret ? { option, by } : { option, from: this.configured[option], to, by },

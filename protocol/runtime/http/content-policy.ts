@@ -1,10 +1,10 @@
 /**
- * The Content-Security-Policy of nodes and of the coordinator (docs/decisions/059-users-text.md). Every response gets the
+ * The Content-Security-Policy of nodes and of the coordinator (docs/design/decisions/059-users-text.md). Every response gets the
  * default, so a new page cannot run inline script. A page that needs more states only how it differs.
  */
 import { createHash } from 'node:crypto';
 
-export const POLICY_HEADER = 'content-security-policy';
+export const CSP_HEADER = 'content-security-policy';
 
 const DEFAULT_DIRECTIVES = {
   'default-src': "'self'",
@@ -17,18 +17,18 @@ const DEFAULT_DIRECTIVES = {
 };
 
 /** The default policy, with the given directives added or replaced. */
-export function contentPolicy(directives: Readonly<Record<string, string>> = {}): string {
+export function buildContentSecurityPolicy(directives: Readonly<Record<string, string>> = {}): string {
   return Object.entries({ ...DEFAULT_DIRECTIVES, ...directives })
     .map(([name, sources]) => `${name} ${sources}`)
     .join('; ');
 }
 
 /** The entry of `script-src` that allows exactly this inline script. */
-export function scriptHash(script: string): string {
+export function getCspScriptHash(script: string): string {
   return `'sha256-${createHash('sha256').update(script).digest('base64')}'`;
 }
 
-const DEFAULT_POLICY = contentPolicy();
+const DEFAULT_POLICY = buildContentSecurityPolicy();
 
 interface Reply {
   hasHeader(name: string): boolean;
@@ -36,8 +36,8 @@ interface Reply {
 }
 
 /** A server's `onSend` hook. It does not run for a hijacked reply, which carries the headers of another server. */
-export function addDefaultPolicy(_request: unknown, reply: Reply, _payload: unknown, done: () => void): void {
-  if (!reply.hasHeader(POLICY_HEADER)) reply.header(POLICY_HEADER, DEFAULT_POLICY);
+export function addDefaultCspHeader(_request: unknown, reply: Reply, _payload: unknown, done: () => void): void {
+  if (!reply.hasHeader(CSP_HEADER)) reply.header(CSP_HEADER, DEFAULT_POLICY);
   // Without this header, `script-src 'self'` would let a browser run any response of this origin as a script.
   reply.header('x-content-type-options', 'nosniff');
   done();
@@ -51,7 +51,7 @@ const OLD_CLIENT_POLICY = "frame-ancestors 'self'";
  * with unknown hashes, so only event handlers, plugins and `<base>` are forbidden. Interactive tools keep their own
  * policy.
  */
-export function proxiedPolicy(policy: string, path: string): string {
+export function getProxiedResponseCsp(policy: string, path: string): string {
   if (policy !== OLD_CLIENT_POLICY || path.startsWith('/interactivetool/')) return policy;
   return `${policy}; script-src-attr 'none'; object-src 'none'; base-uri 'none'`;
 }

@@ -6,9 +6,9 @@ import { maxHeaderSize, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../clock.js';
 import { type DomainError, defineErrors, describeError } from '../errors.js';
-import { REST_BYTES_MAX, REST_MS_MAX } from './rest-of-body.js';
+import { BODY_DISCARD_BYTES_MAX, BODY_DISCARD_MS_MAX } from './rest-of-body.js';
 
-export const doorErrors = defineErrors('door', {
+export const httpServerErrors = defineErrors('door', {
   'address-too-long': {
     kind: 'too-large',
     say: 'The URL of the request is longer than {kib} KiB.',
@@ -44,22 +44,23 @@ export const doorErrors = defineErrors('door', {
 const RETRY_AFTER_SECONDS = 5;
 
 /** Handles an HTTP server's `clientError` event by sending a suitable error response. */
-export function refuseUnreadable(
+export function rejectMalformedRequest(
   error: Error & { code?: string; rawPacket?: unknown },
   socket: Duplex,
   clock: Clock,
 ): void {
   const size = { kib: Math.floor(maxHeaderSize / 1024) };
   if (error.code === 'ECONNRESET' || !socket.writable) socket.destroy();
-  else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') refuse(socket, clock, 408, 408001, doorErrors('too-slow'));
-  else if (error.code !== 'HPE_HEADER_OVERFLOW') refuse(socket, clock, 400, 400008, doorErrors('not-http'));
-  else if (isUrlTooLong(error.rawPacket)) refuse(socket, clock, 414, 400008, doorErrors('address-too-long', size));
-  else refuse(socket, clock, 431, 400008, doorErrors('headers-too-large', size));
+  else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') refuse(socket, clock, 408, 408001, httpServerErrors('too-slow'));
+  else if (error.code !== 'HPE_HEADER_OVERFLOW') refuse(socket, clock, 400, 400008, httpServerErrors('not-http'));
+  else if (isUrlTooLong(error.rawPacket))
+    refuse(socket, clock, 414, 400008, httpServerErrors('address-too-long', size));
+  else refuse(socket, clock, 431, 400008, httpServerErrors('headers-too-large', size));
 }
 
 /** Rejects a new connection with status 503, without serving any request. */
 export function refuseConnection(socket: Duplex, clock: Clock): void {
-  refuse(socket, clock, 503, 503001, doorErrors('no-room'));
+  refuse(socket, clock, 503, 503001, httpServerErrors('no-room'));
 }
 
 /**
@@ -82,12 +83,12 @@ function refuse(socket: Duplex, clock: Clock, status: number, code: number, erro
   ];
   // Replace the server's data listener, so that its parser receives no more input.
   socket.removeAllListeners('data');
-  let left = REST_BYTES_MAX;
+  let left = BODY_DISCARD_BYTES_MAX;
   socket.on('data', (chunk: Buffer) => {
     left -= chunk.length;
     if (left < 0) socket.destroy();
   });
-  const cancel = clock.after(REST_MS_MAX, () => socket.destroy());
+  const cancel = clock.after(BODY_DISCARD_MS_MAX, () => socket.destroy());
   socket.once('close', cancel);
   socket.resume();
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);

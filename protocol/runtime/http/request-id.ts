@@ -11,7 +11,7 @@ const WELL_FORMED = /^[A-Za-z0-9][\w.-]{7,63}$/;
  * Returns the caller's request id if it is well formed, or generates one. Stores it in the headers, so that proxying
  * forwards it.
  */
-export function settleRequestId(headers: IncomingHttpHeaders, random: Random): string {
+export function ensureRequestId(headers: IncomingHttpHeaders, random: Random): string {
   const given = headers[REQUEST_ID_HEADER];
   const id = typeof given === 'string' && WELL_FORMED.test(given) ? given : randomHex(random, 6);
   headers[REQUEST_ID_HEADER] = id;

@@ -7,12 +7,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../clock.js';
 
-export const REST_BYTES_MAX = 64 * 1024 ** 2;
-export const REST_MS_MAX = 10_000;
+export const BODY_DISCARD_BYTES_MAX = 64 * 1024 ** 2;
+export const BODY_DISCARD_MS_MAX = 10_000;
 const POLL_MS = 250;
 
 /** Call for each new request. Drains the body if the response finishes before the request is complete. */
-export function readRestOfBody(request: IncomingMessage, response: ServerResponse, clock: Clock): void {
+export function discardBodyAfterResponse(request: IncomingMessage, response: ServerResponse, clock: Clock): void {
   response.once('finish', () => {
     // `complete` is undefined for requests without a real connection.
     if (request.complete !== false || request.destroyed) return;
@@ -23,7 +23,7 @@ export function readRestOfBody(request: IncomingMessage, response: ServerRespons
 function discardRest(request: IncomingMessage, clock: Clock): void {
   const { socket } = request;
   const before = socket.bytesRead ?? 0;
-  const until = clock.monotonic() + REST_MS_MAX;
+  const until = clock.monotonic() + BODY_DISCARD_MS_MAX;
   // Detach the original consumer: a web stream wrapper would pause the request at each unread chunk.
   request.unpipe();
   request.removeAllListeners('data');
@@ -34,7 +34,7 @@ function discardRest(request: IncomingMessage, clock: Clock): void {
   let stop: Cancel = () => {};
   const ended = () => stop();
   stop = clock.every(POLL_MS, () => {
-    const isTooMuch = (socket.bytesRead ?? 0) - before > REST_BYTES_MAX;
+    const isTooMuch = (socket.bytesRead ?? 0) - before > BODY_DISCARD_BYTES_MAX;
     if (!isTooMuch && clock.monotonic() < until) return;
     stop();
     request.destroy();

@@ -1,13 +1,13 @@
 /**
- * The page on which a new user's browser measures its latency to a few nodes (docs/NEAREST.md). It is served instead of
+ * The page on which a new user's browser measures its latency to a few nodes (docs/operate/nearest.md). It is served instead of
  * the requested page, and reloads that URL with the results in a query parameter. The server is stateless, so different
  * machines may handle the two requests.
  */
 import { escapeHtml } from '../text/text.js';
-import { contentPolicy, POLICY_HEADER, scriptHash } from './content-policy.js';
+import { buildContentSecurityPolicy, CSP_HEADER, getCspScriptHash } from './content-policy.js';
 
-export const TIMINGS_COOKIE = 'galaxy_network_rtt';
-export const CANDIDATES_MAX = 8;
+export const NODE_LATENCY_COOKIE = 'galaxy_network_rtt';
+export const LATENCY_CANDIDATES_MAX = 8;
 /** Time limit for the measurements. It leaves 100 ms of the one-second target for loading and leaving the page. */
 const BUDGET_MS = 900;
 const PARAMETER = 'galaxy_rtt';
@@ -16,17 +16,17 @@ const REMEMBER_SECONDS = 12 * 3600;
 /** Delay before a browser that got no measurements is shown the timing page again. */
 const RETRY_SECONDS = 60;
 
-/** Round trips in milliseconds by `timingKey`. Infinity stands for a node that did not answer. */
-export type Timings = ReadonlyMap<string, number>;
+/** Round trips in milliseconds by `getLatencyCookieKey`. Infinity stands for a node that did not answer. */
+export type NodeLatencies = ReadonlyMap<string, number>;
 
-export interface TimingTarget {
+export interface LatencyProbeTarget {
   peerId: string;
   /** The URL, or the path on this origin, to which the browser sends HEAD requests. */
   url: string;
 }
 
 /** Returns a node's key in the timings cookie: the end of its PeerId, which is unique enough and short. */
-export const timingKey = (peerId: string): string => peerId.slice(-KEY_LENGTH);
+export const getLatencyCookieKey = (peerId: string): string => peerId.slice(-KEY_LENGTH);
 
 /**
  * The browser script that measures latency. It uses the smallest sample, since DNS, TCP, TLS and load only add time.
@@ -58,7 +58,7 @@ nodes.forEach(async (node) => {
   }
 });
 `;
-const SCRIPT_HASH = scriptHash(SCRIPT);
+const SCRIPT_HASH = getCspScriptHash(SCRIPT);
 
 interface PageLoad {
   method: string;
@@ -67,8 +67,8 @@ interface PageLoad {
 }
 
 /** Whether a page load is the first visit of a person's browser. Crawlers and scripts would take the timing page for the content. */
-export function wantsTiming({ method, url, headers }: PageLoad): boolean {
-  if (method !== 'GET' || !isOwnPath(url) || splitTimings(url).reported !== undefined) return false;
+export function shouldMeasureLatency({ method, url, headers }: PageLoad): boolean {
+  if (method !== 'GET' || !isOwnPath(url) || splitLatencyReportFromUrl(url).reported !== undefined) return false;
   // With a session, the page would turn a link from another site into an authenticated same-origin request.
   if (/(?:^|; ?)(?:galaxy_network_rtt|galaxysession)=/.test(String(headers.cookie))) return false;
   const agent = String(headers['user-agent']);
@@ -87,7 +87,7 @@ function isOwnPath(url: string): boolean {
  * Splits a URL into the original URL and the appended latency report. If `reported` is set, `url` is safe to redirect
  * to.
  */
-export function splitTimings(requested: string): { url: string; reported: string | undefined } {
+export function splitLatencyReportFromUrl(requested: string): { url: string; reported: string | undefined } {
   const at = requested.lastIndexOf(`${PARAMETER}=`);
   const url = requested.slice(0, Math.max(0, at - 1));
   const reported = requested.slice(at + PARAMETER.length + 1);
@@ -103,9 +103,9 @@ function reportUrl(url: string): string {
  * Parses reported timings or the cookie, dropping invalid entries. The result is empty if no node responded, which
  * indicates a problem with the browser's own connection.
  */
-export function parseTimings(text: string | undefined): Timings {
+export function parseNodeLatencies(text: string | undefined): NodeLatencies {
   const timings = new Map<string, number>();
-  for (const entry of text?.split('_', CANDIDATES_MAX) ?? []) {
+  for (const entry of text?.split('_', LATENCY_CANDIDATES_MAX) ?? []) {
     const [, key, ms] = /^([A-Za-z0-9]{1,10})\.(\d{1,3}|x)$/.exec(entry) ?? [];
     if (key !== undefined) timings.set(key, ms === 'x' ? Infinity : Number(ms));
   }
@@ -113,20 +113,22 @@ export function parseTimings(text: string | undefined): Timings {
 }
 
 /** Returns a Set-Cookie value that stores the timings, so that the browser skips the timing page. */
-export function timingsCookie(timings: Timings, isSecure: boolean): string {
+export function formatLatencyCookie(timings: NodeLatencies, isSecure: boolean): string {
   const value = [...timings].map(([key, ms]) => `${key}.${Number.isFinite(ms) ? ms : 'x'}`).join('_') || 'none';
   const seconds = timings.size > 0 ? REMEMBER_SECONDS : RETRY_SECONDS;
-  return `${TIMINGS_COOKIE}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${seconds}${isSecure ? '; Secure' : ''}`;
+  return `${NODE_LATENCY_COOKIE}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${seconds}${isSecure ? '; Secure' : ''}`;
 }
 
-/** Renders the latency measurement page, to be sent with status 200 when `wantsTiming` is true. */
-export function timingPage(
+/** Renders the latency measurement page, to be sent with status 200 when `shouldMeasureLatency` is true. */
+export function renderLatencyProbePage(
   requested: string,
-  targets: readonly TimingTarget[],
+  targets: readonly LatencyProbeTarget[],
   options: { isSecure: boolean; creditsDbIp?: boolean },
 ): { headers: Record<string, string>; body: string } {
   const next = escapeHtml(reportUrl(requested));
-  const nodes = escapeHtml(JSON.stringify(targets.map(({ peerId, url }) => ({ key: timingKey(peerId), url }))));
+  const nodes = escapeHtml(
+    JSON.stringify(targets.map(({ peerId, url }) => ({ key: getLatencyCookieKey(peerId), url }))),
+  );
   const credit = options.creditsDbIp
     ? '<p><small><a href="https://db-ip.com">IP Geolocation by DB-IP</a></small></p>'
     : '';
@@ -135,8 +137,8 @@ export function timingPage(
       'content-type': 'text/html; charset=utf-8',
       'cache-control': 'no-store',
       'referrer-policy': 'no-referrer',
-      'set-cookie': timingsCookie(new Map(), options.isSecure),
-      [POLICY_HEADER]: contentPolicy({
+      'set-cookie': formatLatencyCookie(new Map(), options.isSecure),
+      [CSP_HEADER]: buildContentSecurityPolicy({
         'default-src': "'none'",
         'img-src': 'data:',
         'script-src': SCRIPT_HASH,

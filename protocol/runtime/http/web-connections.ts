@@ -1,21 +1,21 @@
 /**
  * This folder holds the HTTP server support that both programs share. This file applies the decisions of a
- * `ConnectionRoom` to a server's sockets.
+ * `HttpConnectionLimiter` to a server's sockets.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
-import { clientOf } from '../addresses.js';
+import { getClientNetworkKey } from '../addresses.js';
 import type { Clock } from '../clock.js';
-import { ConnectionRoom, type RoomLimits } from './connection-room.js';
+import { HttpConnectionLimiter, type HttpConnectionLimits } from './connection-limiter.js';
 import { refuseConnection } from './early-replies.js';
 import { openFilesMax } from './open-files.js';
 
 /**
  * Default connection limits. A browser opens six connections, so 1,000 open pages fit before per-client limits apply.
  */
-export const ROOM_LIMITS: RoomLimits = { connectionsMax: 8192, perClientMax: 512 };
+export const DEFAULT_HTTP_CONNECTION_LIMITS: HttpConnectionLimits = { connectionsMax: 8192, perClientMax: 512 };
 /** The TCP listen backlog. A class of students opening a page simultaneously creates about 600 connections. */
-export const BACKLOG = 4096;
+export const TCP_LISTEN_BACKLOG = 4096;
 /** Maximum number of rejected connections that are being sent an error response. Further ones are simply closed. */
 const REFUSED_MAX = 64;
 
@@ -31,19 +31,19 @@ export interface WebConnectionsDeps {
 const overShare = new WeakSet<IncomingMessage>();
 
 /** Whether a proxied request exceeded its client's limit while the server was near capacity. */
-export function exceedsShare(request: IncomingMessage): boolean {
+export function exceedsPerClientLimit(request: IncomingMessage): boolean {
   return overShare.has(request);
 }
 
 /**
  * Enforces connection limits on a server. Call before it listens, and after WebSocket upgrade listeners are registered.
  */
-export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomLimits): void {
+export function enforceConnectionLimits(server: Server, deps: WebConnectionsDeps, limits: HttpConnectionLimits): void {
   // Leave half of the file descriptors for the store and jobs.
   const connectionsMax = Math.min(limits.connectionsMax, Math.floor((openFilesMax() ?? Infinity) / 2));
   // Scale the per-client limit in proportion to the total.
   const perClientMax = Math.ceil((limits.perClientMax * connectionsMax) / limits.connectionsMax);
-  const limiter = new ConnectionRoom<Socket>({ connectionsMax, perClientMax });
+  const limiter = new HttpConnectionLimiter<Socket>({ connectionsMax, perClientMax });
   const queued = new QueuedResponses();
   let refused = 0;
 
@@ -53,7 +53,7 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
     const forwardedFor = request.headers['x-forwarded-for'];
     const proxy = forwardedFor && limiter.has(request.socket) ? request.socket.remoteAddress : undefined;
     if (!forwardedFor || !proxy || !deps.clientBehind || !deps.isProxy(proxy)) return undefined;
-    const client = clientOf(deps.clientBehind(proxy, forwardedFor));
+    const client = getClientNetworkKey(deps.clientBehind(proxy, forwardedFor));
     const count = proxied.get(client) ?? 0;
     if (limiter.isScarce && count >= perClientMax) overShare.add(request);
     proxied.set(client, count + 1);
@@ -72,7 +72,7 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
     const address = socket.remoteAddress;
     // The socket has already closed.
     if (address === undefined) return void socket.destroy();
-    const evicted = limiter.enter(socket, deps.isProxy(address) ? undefined : clientOf(address));
+    const evicted = limiter.enter(socket, deps.isProxy(address) ? undefined : getClientNetworkKey(address));
     if (evicted !== socket) {
       evicted?.destroy();
       // A proxied WebSocket is already at Node's listener warning threshold.

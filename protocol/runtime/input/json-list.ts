@@ -1,13 +1,13 @@
 /** Splits a JSON list into the texts of its items as it arrives, so that a long list is never held or parsed in one piece. */
 import { StringDecoder } from 'node:string_decoder';
-import type { Budget } from './limits.js';
+import type { InputBudget } from './limits.js';
 
 /**
  * Yields the unparsed text of each item of a streamed JSON array. `null` counts as an empty array.
  * @param itemBudget Limits the size of a single item.
  * @throws `SyntaxError` if the text is not an array; `input/over-limit`
  */
-export async function* jsonListItems(source: AsyncIterable<Buffer>, itemBudget: Budget): AsyncGenerator<string> {
+export async function* jsonListItems(source: AsyncIterable<Buffer>, itemBudget: InputBudget): AsyncGenerator<string> {
   const decoder = new StringDecoder();
   const splitter = new ListSplitter();
   for await (const chunk of source) {

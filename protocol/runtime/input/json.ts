@@ -3,8 +3,8 @@
  * (`targets`, `inputs`, `tool_state`). These count towards the enclosing document, so code that parses them later needs
  * no budget of its own.
  */
-import { DOCUMENT_DEPTH_MAX, endOfString, refuseDeepText, tooDeep } from '../json-bounds.js';
-import { Budget } from './limits.js';
+import { assertJsonTextDepth, createTooDeepError, DOCUMENT_DEPTH_MAX, findJsonStringEnd } from '../json-bounds.js';
+import { InputBudget } from './limits.js';
 
 /** Matches the start of a JSON array, object or string. */
 const JSON_START = /^\s*[[{"]/;
@@ -20,8 +20,8 @@ const ENCODINGS_MAX = 8;
  * Checks JSON text against the input limits and parses it. Returns undefined if it is not JSON.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function parseUserJson(text: string, source: Budget | string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
-  const budget = typeof source === 'string' ? new Budget('request', source) : source;
+export function parseUserJson(text: string, source: InputBudget | string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
+  const budget = typeof source === 'string' ? new InputBudget('request', source) : source;
   checkJsonText(text, budget, depthMax);
   return tryParse(text);
 }
@@ -30,7 +30,7 @@ export function parseUserJson(text: string, source: Budget | string, depthMax = 
  * Checks JSON text against the budget without validating its syntax.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function checkJsonText(text: string, budget: Budget, depthMax = DOCUMENT_DEPTH_MAX): void {
+export function checkJsonText(text: string, budget: InputBudget, depthMax = DOCUMENT_DEPTH_MAX): void {
   new JsonCounter(budget).text(text, 0, depthMax);
 }
 
@@ -38,7 +38,7 @@ export function checkJsonText(text: string, budget: Budget, depthMax = DOCUMENT_
  * Checks a value against the budget as if it were serialised, so a shared reference counts each time.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function checkJsonValue(value: unknown, budget: Budget): void {
+export function checkJsonValue(value: unknown, budget: InputBudget): void {
   new JsonCounter(budget).value(value, '', 0);
 }
 
@@ -47,7 +47,7 @@ export function checkJsonValue(value: unknown, budget: Budget): void {
  * @throws `json/too-deep`
  */
 export function parseNestedJson(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
-  refuseDeepText(text, what, depthMax);
+  assertJsonTextDepth(text, what, depthMax);
   return tryParse(text);
 }
 
@@ -62,7 +62,7 @@ function tryParse(text: string): unknown {
 class JsonCounter {
   private readonly names = new Set<string>();
 
-  constructor(private readonly budget: Budget) {}
+  constructor(private readonly budget: InputBudget) {}
 
   value(value: unknown, name: string, depth: number): void {
     const { budget } = this;
@@ -72,7 +72,7 @@ class JsonCounter {
       if (!PASTED.test(name)) this.string(value, 0);
     }
     if (typeof value !== 'object' || value === null) return;
-    if (depth >= DOCUMENT_DEPTH_MAX) throw tooDeep(budget.what);
+    if (depth >= DOCUMENT_DEPTH_MAX) throw createTooDeepError(budget.what);
     budget.spend('containers');
     if (Array.isArray(value)) {
       for (const item of value) this.value(item, '', depth + 1);
@@ -93,7 +93,7 @@ class JsonCounter {
    */
   text(text: string, encodings: number, depthMax = Number.POSITIVE_INFINITY): number {
     const { budget } = this;
-    if (encodings > ENCODINGS_MAX) throw tooDeep(`${budget.what} has JSON in strings that`, ENCODINGS_MAX);
+    if (encodings > ENCODINGS_MAX) throw createTooDeepError(`${budget.what} has JSON in strings that`, ENCODINGS_MAX);
     const outerFields: number[] = [];
     let fields = 0;
     let name = '';
@@ -103,7 +103,7 @@ class JsonCounter {
         case '"': {
           // `JSON.parse` fails at two adjacent strings or an invalid string, so the rest need not be counted.
           if (string !== undefined) return at;
-          const end = endOfString(text, at);
+          const end = findJsonStringEnd(text, at);
           string = text.slice(at + 1, end);
           if (!PASTED.test(name)) {
             const decoded = string.includes('\\') ? tryParse(text.slice(at, end + 1)) : string;
@@ -125,7 +125,7 @@ class JsonCounter {
           break;
         case '[':
         case '{':
-          if (outerFields.push(fields) > depthMax) throw tooDeep(budget.what, depthMax);
+          if (outerFields.push(fields) > depthMax) throw createTooDeepError(budget.what, depthMax);
           fields = 0;
           name = '';
           budget.spend('containers');

@@ -1,5 +1,5 @@
 /**
- * This folder limits what users can send (docs/LIMITS.md, decision 060). This file defines the limits, and the `Budget`
+ * This folder limits what users can send (docs/reference/limits.md, decision 060). This file defines the limits, and the `InputBudget`
  * against which readers count their input before processing it. Limits are counts and not times, so all machines accept
  * the same inputs.
  */
@@ -48,7 +48,7 @@ const UNITS = {
   depth: 'levels of XML elements',
   attributes: 'attributes of one XML element',
 } as const;
-export type Unit = keyof typeof UNITS;
+export type InputLimitUnit = keyof typeof UNITS;
 
 const MiB = 2 ** 20;
 /**
@@ -110,11 +110,11 @@ export const INPUT_LIMITS = {
 export type InputKind = keyof typeof INPUT_LIMITS;
 
 interface Limits {
-  max: Partial<Record<Unit, number>>;
+  max: Partial<Record<InputLimitUnit, number>>;
   remedy: string;
 }
 
-export function describeLimit(unit: Unit, max: number): string {
+export function describeLimit(unit: InputLimitUnit, max: number): string {
   const name = UNITS[unit];
   return name.startsWith('bytes')
     ? name.replace('bytes', `${max / MiB} MiB`)
@@ -122,21 +122,21 @@ export function describeLimit(unit: Unit, max: number): string {
 }
 
 /** Tracks one input's usage against its limits. Its methods throw `input/over-limit`. */
-export class Budget {
+export class InputBudget {
   private readonly limits: Limits;
-  private readonly spent: Partial<Record<Unit, number>> = {};
+  private readonly spent: Partial<Record<InputLimitUnit, number>> = {};
 
   /** `what` names the input at the start of an error message. `parent` is also charged for what this budget spends. */
   constructor(
     private readonly kind: InputKind,
     readonly what: string,
-    private readonly parent?: Budget,
+    private readonly parent?: InputBudget,
   ) {
     this.limits = INPUT_LIMITS[kind];
   }
 
   /** Adds to a running total. */
-  spend(unit: Unit, count = 1): void {
+  spend(unit: InputLimitUnit, count = 1): void {
     const total = (this.spent[unit] ?? 0) + count;
     this.spent[unit] = total;
     this.check(unit, total);
@@ -144,7 +144,7 @@ export class Budget {
   }
 
   /** Checks a single measurement, such as the length of one name. */
-  check(unit: Unit, count: number): void {
+  check(unit: InputLimitUnit, count: number): void {
     const max = this.limits.max[unit];
     if (max === undefined || count <= max) return;
     throw inputErrors('over-limit', {

@@ -6,9 +6,9 @@
  * Memory: work that holds a large input occupies one of the caller's few slots until the request finishes.
  */
 import { getHeapStatistics } from 'node:v8';
-import { type Clock, nextTurn, sleep } from '../clock.js';
+import { type Clock, sleep, yieldToEventLoop } from '../clock.js';
 import { startDeadline } from '../waiting/deadline.js';
-import { Limit } from '../waiting/limit.js';
+import { Semaphore } from '../waiting/semaphore.js';
 import { inputErrors } from './limits.js';
 
 /**
@@ -16,32 +16,32 @@ import { inputErrors } from './limits.js';
  * can take hours.
  */
 const SLOTS = { body: 2, multipart: 2, archive: 1, document: 1, export: 2 } as const;
-export type SlotKind = keyof typeof SLOTS;
+export type MemorySlotKind = keyof typeof SLOTS;
 
 const QUANTUM_MS = 50;
 const PAUSE_MAX_MS = 1000;
 /** How long a caller counts as active after its last request. */
 const ACTIVE_MS = 1000;
-export const WAITING_MAX = 1000;
+export const QUEUED_REQUESTS_PER_CALLER_MAX = 1000;
 /** Maximum wait for a slot. Long, because an earlier import by the same user may have gigabytes to read. */
-export const WAIT_MAX_MS = 600_000;
+export const FAIR_SHARE_WAIT_MS_MAX = 600_000;
 const HEAP_PERCENT_MAX = 80;
 
 /**
  * One request's handle to its caller's share of CPU time and memory. Methods throw `input/over-share` or
  * `input/low-memory`.
  */
-export interface Share {
+export interface CallerResourceShare {
   /** Waits for the caller's turn. The code that follows is charged to the caller until it waits for I/O or a timer. */
   turn(): Promise<void>;
   /** Waits for a slot, and keeps it until the request ends. */
-  reserve(kind: SlotKind): Promise<void>;
+  reserve(kind: MemorySlotKind): Promise<void>;
 }
 
 /** A share without limits, for work that does not belong to a request. */
-export const UNSHARED: Share = { turn: async () => {}, reserve: async () => {} };
+export const UNLIMITED_RESOURCE_SHARE: CallerResourceShare = { turn: async () => {}, reserve: async () => {} };
 
-export interface SharesDeps {
+export interface FairShareSchedulerDeps {
   clock: Clock;
   heapPercent?: () => number;
 }
@@ -52,27 +52,27 @@ interface CallerState {
   references: number;
   /** Time used in the current turn of the event loop. */
   usedMs: number;
-  queues: Record<SlotKind | 'turn', Limit>;
+  queues: Record<MemorySlotKind | 'turn', Semaphore>;
 }
 
-export class Shares {
+export class FairShareScheduler {
   private readonly callers = new Map<string, CallerState>();
   /** The most recent caller. With `previous`, it shows whether any other caller is active. */
   private latest = { name: '', at: Number.NEGATIVE_INFINITY };
   private previous = this.latest;
 
-  constructor(private readonly deps: SharesDeps) {}
+  constructor(private readonly deps: FairShareSchedulerDeps) {}
 
   /** Begins a request. After `close`, its waits are rejected, so that abandoned work stops. */
-  open(name: string): Share & { close(): void } {
+  open(name: string): CallerResourceShare & { close(): void } {
     const caller = this.callers.get(name) ?? newCaller(name);
     this.callers.set(name, caller);
     caller.references += 1;
     if (this.latest.name !== name) this.previous = this.latest;
     this.latest = { name, at: this.deps.clock.monotonic() };
-    const held = new Set<SlotKind>();
+    const held = new Set<MemorySlotKind>();
     let isClosed = false;
-    const enter = async (kind: SlotKind | 'turn') => {
+    const enter = async (kind: MemorySlotKind | 'turn') => {
       const queue = caller.queues[kind];
       await (queue.taken === 0 ? queue.enter() : this.waitFor(queue));
       const needsMemory = kind !== 'turn' || held.size > 0;
@@ -95,13 +95,13 @@ export class Shares {
     };
   }
 
-  private async waitFor(queue: Limit): Promise<void> {
-    const { signal, cancel } = startDeadline(this.deps.clock, WAIT_MAX_MS);
+  private async waitFor(queue: Semaphore): Promise<void> {
+    const { signal, cancel } = startDeadline(this.deps.clock, FAIR_SHARE_WAIT_MS_MAX);
     try {
       await queue.enter(signal);
     } catch (error) {
       if (!signal.aborted) throw error;
-      throw inputErrors('over-share', { reason: `a request waited for ${WAIT_MAX_MS / 60_000} minutes` });
+      throw inputErrors('over-share', { reason: `a request waited for ${FAIR_SHARE_WAIT_MS_MAX / 60_000} minutes` });
     } finally {
       cancel();
     }
@@ -117,12 +117,12 @@ export class Shares {
     caller.usedMs = usedMs;
     const isOver = usedMs >= QUANTUM_MS;
     if (!isOver) caller.queues.turn.leave();
-    await nextTurn();
+    await yieldToEventLoop();
     caller.usedMs = 0;
     if (isOver) {
       // Yield twice: another caller's new request needs one event loop turn to be accepted and one to be read.
-      await nextTurn();
-      await nextTurn();
+      await yieldToEventLoop();
+      await yieldToEventLoop();
       const other = this.latest.name === caller.name ? this.previous : this.latest;
       if (other.at > start - ACTIVE_MS) await sleep(clock, Math.min(usedMs, PAUSE_MAX_MS));
       caller.queues.turn.leave();
@@ -137,18 +137,18 @@ export class Shares {
 }
 
 const QUEUE = {
-  max: WAITING_MAX,
-  full: () => inputErrors('over-share', { reason: `${WAITING_MAX} of them are already waiting` }),
+  max: QUEUED_REQUESTS_PER_CALLER_MAX,
+  full: () => inputErrors('over-share', { reason: `${QUEUED_REQUESTS_PER_CALLER_MAX} of them are already waiting` }),
 };
 
 function newCaller(name: string): CallerState {
   const queues = {
-    turn: new Limit(1, QUEUE),
-    body: new Limit(SLOTS.body, QUEUE),
-    multipart: new Limit(SLOTS.multipart, QUEUE),
-    archive: new Limit(SLOTS.archive, QUEUE),
-    document: new Limit(SLOTS.document, QUEUE),
-    export: new Limit(SLOTS.export, QUEUE),
+    turn: new Semaphore(1, QUEUE),
+    body: new Semaphore(SLOTS.body, QUEUE),
+    multipart: new Semaphore(SLOTS.multipart, QUEUE),
+    archive: new Semaphore(SLOTS.archive, QUEUE),
+    document: new Semaphore(SLOTS.document, QUEUE),
+    export: new Semaphore(SLOTS.export, QUEUE),
   };
   return { name, references: 0, usedMs: 0, queues };
 }

@@ -1,8 +1,8 @@
 /** Sanitises log fields into size-limited plain JSON, without secrets or duplicate keys. */
-import { reasonText } from '../errors.js';
-import { REDACTED, withoutSecrets } from './redaction.js';
+import { getErrorMessage } from '../errors.js';
+import { REDACTED, redactSecrets } from './redaction.js';
 
-export type Fields = Record<string, unknown>;
+export type LogFields = Record<string, unknown>;
 
 /** Keys that every log line has. A caller's field with the same name is renamed to `itsName`, `itsTime` and so on. */
 const OWN_KEYS = new Set(['level', 'time', 'pid', 'hostname', 'name', 'msg']);
@@ -15,19 +15,19 @@ const OBJECTS_MAX = 500;
 const CHARS_MAX = 8000;
 
 /** Sanitises log data. `describe` converts errors at any depth, which would otherwise serialise as `{}`. */
-export function fieldsOf(data: object, describe: (error: Error) => unknown): Fields {
+export function sanitiseLogFields(data: object, describe: (error: Error) => unknown): LogFields {
   let objects = 0;
   const sanitiseEntry = (key: string, value: unknown, depth: number): unknown =>
     SECRET_KEY.test(key) && value !== undefined && typeof value !== 'boolean' ? REDACTED : plain(value, depth);
 
   function plain(value: unknown, depth: number): unknown {
-    if (typeof value === 'string') return withoutSecrets(value).slice(0, CHARS_MAX);
+    if (typeof value === 'string') return redactSecrets(value).slice(0, CHARS_MAX);
     if (typeof value === 'bigint') return String(value);
     if (typeof value !== 'object' || value === null) return value;
     if (depth >= DEPTH_MAX || ++objects > OBJECTS_MAX) return '[…]';
     // Omit binary data: an HTTP parser error contains the raw request, including its headers.
     if (ArrayBuffer.isView(value)) return `[${value.byteLength} bytes]`;
-    if (value instanceof Event) return plain(reasonText(value), depth);
+    if (value instanceof Event) return plain(getErrorMessage(value), depth);
     // URLs, dates, PeerIds and multiaddrs define their own JSON form.
     if (!(value instanceof Error) && 'toJSON' in value && typeof value.toJSON === 'function') {
       return plain(value.toJSON(), depth + 1);
@@ -40,7 +40,7 @@ export function fieldsOf(data: object, describe: (error: Error) => unknown): Fie
     return Object.fromEntries(entries.map(([key, item]) => [key, sanitiseEntry(key, item, depth + 1)]));
   }
 
-  const fields: Fields = {};
+  const fields: LogFields = {};
   for (const [key, value] of Object.entries(data)) {
     const name = OWN_KEYS.has(key) ? `its${key.charAt(0).toUpperCase()}${key.slice(1)}` : key;
     objects = 0;

@@ -5,8 +5,8 @@
  */
 import { pino } from 'pino';
 import { describeError, isDomainError } from '../errors.js';
-import { fieldsOf } from './log-fields.js';
-import { type Level, LogFolding, type WriteLine } from './log-folding.js';
+import { LogDeduplicator, type LogLineLevel, type LogLineWriter } from './log-deduplicator.js';
+import { sanitiseLogFields } from './log-fields.js';
 
 export interface Logger {
   debug(data: object, message: string): void;
@@ -15,7 +15,7 @@ export interface Logger {
   error(data: object, message: string): void;
   child(bindings: object): Logger;
   /** Whether a level is enabled, so that callers can skip expensive lines. If absent, assume that all levels are. */
-  writes?(level: Level): boolean;
+  writes?(level: LogLineLevel): boolean;
   /** Sets the level of this logger and of all loggers with the same root. */
   setLevel?(level: string): void;
   /** Writes the counts of suppressed duplicate lines. Also runs at process exit. */
@@ -60,22 +60,27 @@ export function createLogger({ level: first, name, output }: LoggerOptions): Log
     { name, level: 'debug', serializers: { err: (error: unknown) => error } },
     output ?? standardError(),
   );
-  const write: WriteLine = (at, fields, message) => sink[at](fields, message);
-  const deduplicator = new LogFolding({ clock: IDLE_CLOCK, write });
+  const write: LogLineWriter = (at, fields, message) => sink[at](fields, message);
+  const deduplicator = new LogDeduplicator({ clock: IDLE_CLOCK, write });
   const flush = () => deduplicator.flush();
   if (output === undefined) process.once('exit', flush);
 
-  const writes = (wanted: Level) => LEVELS.indexOf(wanted) <= LEVELS.indexOf(level);
+  const writes = (wanted: LogLineLevel) => LEVELS.indexOf(wanted) <= LEVELS.indexOf(level);
   const bound = (bindings: object): Logger => {
-    const at = (wanted: Level) => (data: object, message: string) => {
+    const at = (wanted: LogLineLevel) => (data: object, message: string) => {
       if (!writes(wanted)) return;
-      const fields = fieldsOf({ ...bindings, ...data }, (error) => errorForLog(error, level));
+      const fields = sanitiseLogFields({ ...bindings, ...data }, (error) => errorForLog(error, level));
       // Do not deduplicate at debug level.
       if (level === 'debug') write(wanted, fields, message);
       else deduplicator.take(wanted, fields, message);
     };
     return {
-      ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), writes, flush },
+      debug: at('debug'),
+      info: at('info'),
+      warn: at('warn'),
+      error: at('error'),
+      writes,
+      flush,
       child: (more) => bound({ ...bindings, ...more }),
       setLevel: (next) => {
         flush();

@@ -22,12 +22,12 @@ const BY_SHAPE = [
   /(?<=_landings\/)[0-9a-f-]{32,36}/g,
 ];
 
-export function withoutUrlCredentials(text: string): string {
+export function redactUrlCredentials(text: string): string {
   return text.replace(URL_CREDENTIALS, `$1${REDACTED}@`);
 }
 
-export function withoutSecrets(text: string): string {
-  const plain = withoutUrlCredentials(text).replace(PARAMETER, (whole, mark: string, name: string) =>
+export function redactSecrets(text: string): string {
+  const plain = redactUrlCredentials(text).replace(PARAMETER, (whole, mark: string, name: string) =>
     HARMLESS_PARAMETERS.has(name) ? whole : `${mark}${name}=${REDACTED}`,
   );
   return BY_SHAPE.reduce((rest, shape) => rest.replace(shape, REDACTED), plain);

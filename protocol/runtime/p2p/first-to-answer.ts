@@ -21,7 +21,7 @@ const GREETING = Buffer.from('\u0013/multistream/1.0.0\n');
  * Returns the first address that responds to a libp2p greeting.
  * @throws An `AggregateError` of all failures, or the signal's reason
  */
-export async function firstToAnswer<Address extends TcpAddress>(
+export async function findFirstResponsiveAddress<Address extends TcpAddress>(
   addresses: readonly Address[],
   clock: Pick<Clock, 'after'>,
   signal: AbortSignal,

@@ -10,7 +10,7 @@ export const DHT_PROTOCOL = '/galaxy/kad/1.0.0';
 /** A write waits while this many bytes are buffered on its stream. */
 export const STREAM_BUFFER_BYTES_MAX = 1024 * 1024;
 /** Maximum number of parallel TCP connections in one fast transfer channel. */
-export const STRIPES_MAX = 4;
+export const FAST_CHANNEL_CONNECTIONS_MAX = 4;
 
 export interface ByteStream {
   readonly remotePeer: string;
@@ -40,21 +40,21 @@ export interface ByteStream {
 /**
  * A fast transfer channel: a dedicated TLS connection outside libp2p, for large blobs. See protocol/blobs/fast-lane.ts.
  */
-export interface Lane extends ByteStream {
+export interface FastChannelStream extends ByteStream {
   /** Resolves when the channel closes, with its error or undefined after a clean close. */
   readonly ended: Promise<Error | undefined>;
 }
 
 /** One-time credentials for a fast transfer channel: a TLS pre-shared key and its identity. */
-export interface LanePass {
+export interface FastChannelCredentials {
   name: string;
   key: Uint8Array;
   /** The number of parallel TCP connections. Defaults to one. */
   stripes?: number | undefined;
 }
 
-export interface ExpectedLane {
-  readonly arrived: Promise<Lane>;
+export interface ExpectedFastChannel {
+  readonly arrived: Promise<FastChannelStream>;
   /** Reduces the number of expected connections to what the peer agreed to. Call before reading `arrived`. */
   narrow?(stripes: number): void;
   /** Revokes the key and aborts any channel that was opened with it. */
@@ -62,7 +62,7 @@ export interface ExpectedLane {
 }
 
 /** Fast transfer channel counters since the host was created. */
-export interface LaneCounts {
+export interface FastChannelCounters {
   opened: { dialled: number; accepted: number };
   /** Channels requested by this node that failed to open or broke. */
   missed: number;
@@ -71,21 +71,21 @@ export interface LaneCounts {
   bytes: { sent: number; received: number };
 }
 
-export interface Lanes {
-  readonly counts: LaneCounts;
+export interface FastChannelTransport {
+  readonly counts: FastChannelCounters;
   /** Returns the recommended number of parallel connections for a fast channel to the peer. */
   stripesFor?(peer: string): number;
   /** Accepts the first inbound connection that has the key, and attributes it to `peer`. */
-  expect(peer: string, protocol: string, credentials: LanePass): ExpectedLane;
+  expect(peer: string, protocol: string, credentials: FastChannelCredentials): ExpectedFastChannel;
   /**
    * Dials a fast channel to the host of the peer's existing connection. Announced addresses can supply only the port.
    */
   dial(
     peer: string,
     protocol: string,
-    credentials: LanePass & { addresses: readonly string[] },
+    credentials: FastChannelCredentials & { addresses: readonly string[] },
     signal: AbortSignal,
-  ): Promise<Lane>;
+  ): Promise<FastChannelStream>;
 }
 
 /**
@@ -100,12 +100,12 @@ export interface StreamLimits {
   outboundStreamsMax: number;
 }
 
-export type GossipVerdict = 'accept' | 'ignore' | 'reject';
+export type GossipValidationResult = 'accept' | 'ignore' | 'reject';
 
 /** Gossip message counters for one topic since the host was created. */
 export interface TopicCounts {
   published: number;
-  received: Record<GossipVerdict, number>;
+  received: Record<GossipValidationResult, number>;
 }
 
 export interface DhtCounts {
@@ -113,12 +113,12 @@ export interface DhtCounts {
   lookups: { found: number; none: number };
 }
 
-export interface HostFigures {
+export interface P2pHostStats {
   peers: number;
   streams: number;
   topics: Record<string, TopicCounts & { subscribers: number }>;
   dht: (DhtCounts & { peers: number }) | undefined;
-  lanes?: (LaneCounts & { open: number }) | undefined;
+  lanes?: (FastChannelCounters & { open: number }) | undefined;
 }
 
 export interface Host {
@@ -149,7 +149,7 @@ export interface Host {
   /** Subscribes to a gossip topic. Messages are signed, at most 16 KiB, and validated before they are forwarded. */
   subscribe(
     topic: string,
-    validate: (from: string, bytes: Uint8Array) => GossipVerdict,
+    validate: (from: string, bytes: Uint8Array) => GossipValidationResult,
     deliver: (from: string, bytes: Uint8Array) => void,
   ): void;
   publish(topic: string, bytes: Uint8Array): Promise<void>;
@@ -160,14 +160,14 @@ export interface Host {
   provide(key: string, signal: AbortSignal): Promise<void>;
   findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }>;
   /** The fast transfer channel transport. Absent if disabled, and in in-memory hosts. */
-  readonly lanes?: Lanes | undefined;
+  readonly lanes?: FastChannelTransport | undefined;
   /** Returns statistics for metrics. In-memory hosts have none. */
-  figures?(): HostFigures | undefined;
+  figures?(): P2pHostStats | undefined;
   start(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Decides whether a peer may connect, before any stream can be opened. See docs/TRUST.md. */
-export interface Gate {
+/** Decides whether a peer may connect, before any stream can be opened. See docs/design/trust.md. */
+export interface ConnectionGate {
   admits(peer: string): boolean;
 }

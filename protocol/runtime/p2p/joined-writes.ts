@@ -14,7 +14,7 @@ export interface TcpConnection {
 /** Maximum number of corked bytes: half of the socket's high-water mark. */
 const HELD_BYTES_MAX = 8 * 1024;
 
-export function joinWrites(connection: TcpConnection): void {
+export function coalesceSocketWrites(connection: TcpConnection): void {
   const { socket } = connection;
   const sendData = connection.sendData.bind(connection);
   const sendReset = connection.sendReset.bind(connection);

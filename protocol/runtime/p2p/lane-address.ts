@@ -17,7 +17,7 @@ export interface OpenConnection {
  * Returns the address of an outbound connection to the peer. With only inbound connections, returns an announced
  * address with the same IP. Undefined for a peer behind NAT that announces none.
  */
-export function laneAddress(
+export function selectFastChannelAddress(
   connections: readonly OpenConnection[],
   announced: readonly string[],
 ): TcpAddress | undefined {

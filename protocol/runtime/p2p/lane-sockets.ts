@@ -8,11 +8,18 @@ import type { Socket } from 'node:net';
 import { connect, createSecureContext, createServer, type SecureContext, type Server, type TLSSocket } from 'node:tls';
 import type { Cancel, Clock } from '../clock.js';
 import { asError } from '../errors.js';
-import { orAborted } from '../waiting/deadline.js';
-import { type ExpectedLane, type Lane, type LaneCounts, type LanePass, type Lanes, STRIPES_MAX } from './host.js';
-import { laneAddress, type OpenConnection } from './lane-address.js';
-import { LaneStream } from './lane-stream.js';
-import { StripedLane } from './striped-lane.js';
+import { raceWithAbortSignal } from '../waiting/deadline.js';
+import {
+  type ExpectedFastChannel,
+  FAST_CHANNEL_CONNECTIONS_MAX,
+  type FastChannelCounters,
+  type FastChannelCredentials,
+  type FastChannelStream,
+  type FastChannelTransport,
+} from './host.js';
+import { type OpenConnection, selectFastChannelAddress } from './lane-address.js';
+import { TlsChannelStream } from './lane-stream.js';
+import { StripedChannelStream } from './striped-lane.js';
 
 /** The first byte of a TLS handshake. A libp2p connection starts with 0x13, the length of its greeting. */
 const TLS_FIRST_BYTE = 0x16;
@@ -21,12 +28,12 @@ const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA
 /**
  * Maximum number of unauthenticated sockets. The oldest is closed first, so that silent clients cannot block others.
  */
-export const UNPROVEN_MAX = 256;
-export const UNPROVEN_MS = 10_000;
+export const UNAUTHENTICATED_SOCKETS_MAX = 256;
+export const SOCKET_AUTH_TIMEOUT_MS = 10_000;
 /** The round-trip time above which default kernel buffers limit one connection to less than 1 Gbit/s. */
 const HIGH_LATENCY_MS = 40;
 
-export interface LaneSocketsDeps {
+export interface TlsFastChannelTransportDeps {
   clock: Pick<Clock, 'after'>;
   connectionsTo(peer: string): OpenConnection[];
 }
@@ -36,8 +43,8 @@ interface Expected {
   admit(socket: TLSSocket): void;
 }
 
-export class LaneSockets implements Lanes {
-  readonly counts: LaneCounts = {
+export class TlsFastChannelTransport implements FastChannelTransport {
+  readonly counts: FastChannelCounters = {
     opened: { dialled: 0, accepted: 0 },
     missed: 0,
     refused: 0,
@@ -50,12 +57,12 @@ export class LaneSockets implements Lanes {
    */
   private readonly unauthenticated = new Map<string, { socket: Socket; cancel: Cancel }>();
   private readonly names = new WeakMap<TLSSocket, string>();
-  private readonly lanes = new Set<Lane>();
+  private readonly lanes = new Set<FastChannelStream>();
   private server: Server | undefined;
   private context: SecureContext | undefined;
   private isStopped = false;
 
-  constructor(private readonly deps: LaneSocketsDeps) {}
+  constructor(private readonly deps: TlsFastChannelTransportDeps) {}
 
   get open(): number {
     return this.lanes.size;
@@ -70,9 +77,13 @@ export class LaneSockets implements Lanes {
     }
     const ends = getAddressPair(socket);
     const [oldest] = this.unauthenticated.keys();
-    if (oldest !== undefined && this.unauthenticated.size >= UNPROVEN_MAX) this.forget(oldest)?.destroy();
+    if (oldest !== undefined && this.unauthenticated.size >= UNAUTHENTICATED_SOCKETS_MAX)
+      this.forget(oldest)?.destroy();
     this.forget(ends)?.destroy();
-    this.unauthenticated.set(ends, { socket, cancel: this.deps.clock.after(UNPROVEN_MS, () => socket.destroy()) });
+    this.unauthenticated.set(ends, {
+      socket,
+      cancel: this.deps.clock.after(SOCKET_AUTH_TIMEOUT_MS, () => socket.destroy()),
+    });
     socket.once('close', () => this.unauthenticated.get(ends)?.socket === socket && this.forget(ends));
     socket.once('data', (first: Buffer) => {
       socket.pause().unshift(first);
@@ -91,10 +102,10 @@ export class LaneSockets implements Lanes {
 
   stripesFor(peer: string): number {
     const times = this.deps.connectionsTo(peer).flatMap(({ roundTripMs }) => roundTripMs ?? []);
-    return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? STRIPES_MAX : 1;
+    return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? FAST_CHANNEL_CONNECTIONS_MAX : 1;
   }
 
-  expect(peer: string, protocol: string, credentials: LanePass): ExpectedLane {
+  expect(peer: string, protocol: string, credentials: FastChannelCredentials): ExpectedFastChannel {
     const stripes = getKeyIdentities(credentials).map((name) =>
       this.expectOne(peer, protocol, { ...credentials, name }),
     );
@@ -104,7 +115,7 @@ export class LaneSockets implements Lanes {
     void stripes[0]?.arrived.then(() => {
       this.counts.opened.accepted += 1;
     });
-    let arrived: Promise<Lane> | undefined;
+    let arrived: Promise<FastChannelStream> | undefined;
     return {
       get arrived() {
         arrived ??= Promise.all(stripes.map((stripe) => stripe.arrived)).then(combineStripes);
@@ -120,9 +131,9 @@ export class LaneSockets implements Lanes {
   async dial(
     peer: string,
     protocol: string,
-    credentials: LanePass & { addresses: readonly string[] },
+    credentials: FastChannelCredentials & { addresses: readonly string[] },
     signal: AbortSignal,
-  ): Promise<Lane> {
+  ): Promise<FastChannelStream> {
     const dials = await Promise.allSettled(
       getKeyIdentities(credentials).map((name) => this.dialOne(peer, protocol, { ...credentials, name }, signal)),
     );
@@ -136,11 +147,11 @@ export class LaneSockets implements Lanes {
     return combineStripes(lanes);
   }
 
-  private expectOne(peer: string, protocol: string, { name, key }: LanePass): ExpectedLane {
-    let lane: LaneStream | undefined;
-    const arrived = new Promise<Lane>((resolve) => {
+  private expectOne(peer: string, protocol: string, { name, key }: FastChannelCredentials): ExpectedFastChannel {
+    let lane: TlsChannelStream | undefined;
+    const arrived = new Promise<FastChannelStream>((resolve) => {
       const admit = (socket: TLSSocket) => {
-        const stream = new LaneStream(() => socket, { peer, protocol, counts: this.counts.bytes });
+        const stream = new TlsChannelStream(() => socket, { peer, protocol, counts: this.counts.bytes });
         socket.on('data', (bytes: Buffer) => stream.take(bytes));
         lane = stream;
         resolve(this.track(stream));
@@ -157,11 +168,11 @@ export class LaneSockets implements Lanes {
   private async dialOne(
     peer: string,
     protocol: string,
-    { name, key, addresses }: LanePass & { addresses: readonly string[] },
+    { name, key, addresses }: FastChannelCredentials & { addresses: readonly string[] },
     signal: AbortSignal,
-  ): Promise<Lane> {
+  ): Promise<FastChannelStream> {
     signal.throwIfAborted();
-    const address = this.isStopped ? undefined : laneAddress(this.deps.connectionsTo(peer), addresses);
+    const address = this.isStopped ? undefined : selectFastChannelAddress(this.deps.connectionsTo(peer), addresses);
     if (address === undefined) throw new Error('the peer announces no address with the IP that it connects from');
     // With no trusted CAs, every certificate fails, so only a server with the key can complete the handshake.
     this.context ??= createSecureContext({ ...TLS, ca: [] });
@@ -174,17 +185,17 @@ export class LaneSockets implements Lanes {
       checkServerIdentity: () => new Error('the server presented a certificate instead of using the pre-shared key'),
     };
     let secured: Promise<undefined> | undefined;
-    const createSocket = ({ onread }: LaneStream) => {
-      const socket = connect({ ...options, ...{ onread } }).setNoDelay(true);
+    const createSocket = ({ onread }: TlsChannelStream) => {
+      const socket = connect({ ...options, onread }).setNoDelay(true);
       secured = new Promise((resolve) => socket.once('secureConnect', () => resolve(undefined)));
       return socket;
     };
-    const lane = this.track(new LaneStream(createSocket, { peer, protocol, counts: this.counts.bytes }));
+    const lane = this.track(new TlsChannelStream(createSocket, { peer, protocol, counts: this.counts.bytes }));
     const ended = lane.ended.then((failure) =>
       Promise.reject(failure?.cause ?? failure ?? new Error('the peer closed the connection')),
     );
     try {
-      await orAborted(Promise.race([secured, ended]), signal);
+      await raceWithAbortSignal(Promise.race([secured, ended]), signal);
     } catch (error) {
       lane.abort(asError(error));
       throw error;
@@ -240,7 +251,7 @@ export class LaneSockets implements Lanes {
     return known?.socket;
   }
 
-  private track(lane: Lane): Lane {
+  private track(lane: FastChannelStream): FastChannelStream {
     this.lanes.add(lane);
     void lane.ended.then(() => this.lanes.delete(lane));
     return lane;
@@ -252,10 +263,10 @@ function getAddressPair({ remoteAddress, remotePort, localAddress, localPort }: 
 }
 
 /** Returns a separate single-use key identity for each connection of a channel. */
-function getKeyIdentities({ name, stripes = 1 }: LanePass): string[] {
+function getKeyIdentities({ name, stripes = 1 }: FastChannelCredentials): string[] {
   return Array.from({ length: stripes }, (_, index) => (index === 0 ? name : `${name}.${index}`));
 }
 
-function combineStripes(stripes: Lane[]): Lane {
-  return stripes.length === 1 ? (stripes[0] as Lane) : new StripedLane(stripes);
+function combineStripes(stripes: FastChannelStream[]): FastChannelStream {
+  return stripes.length === 1 ? (stripes[0] as FastChannelStream) : new StripedChannelStream(stripes);
 }

@@ -5,10 +5,10 @@
  * A buffer is reused only after all of it has been returned through `giveBack`, so readers may safely retain data.
  */
 import type { Socket } from 'node:net';
-import { nextTurn } from '../clock.js';
+import { yieldToEventLoop } from '../clock.js';
 import { isDomainError } from '../errors.js';
 import { Listeners } from '../waiting/listeners.js';
-import type { Lane, LaneCounts } from './host.js';
+import type { FastChannelCounters, FastChannelStream } from './host.js';
 import { streamErrors } from './muxed-stream.js';
 
 const SLAB_BYTES = 1024 * 1024;
@@ -16,7 +16,7 @@ const SPARE_SLABS_MAX = 8;
 /** The socket is paused while this many bytes are waiting for the reader. */
 const QUEUE_BYTES_HIGH = 2 * SLAB_BYTES;
 
-export class LaneStream implements Lane {
+export class TlsChannelStream implements FastChannelStream {
   readonly remotePeer: string;
   readonly protocol: string;
   readonly copiesWrites = true;
@@ -30,7 +30,7 @@ export class LaneStream implements Lane {
     },
   };
   private readonly socket: Socket;
-  private readonly counts: LaneCounts['bytes'];
+  private readonly counts: FastChannelCounters['bytes'];
   private slab: Uint8Array = Buffer.allocUnsafeSlow(SLAB_BYTES);
   /**
    * Offset in `slab` up to which data has been queued. The bytes from there to `filled` are received but not yet
@@ -51,8 +51,8 @@ export class LaneStream implements Lane {
   private readonly changes = new Listeners();
 
   constructor(
-    createSocket: (stream: LaneStream) => Socket,
-    options: { peer: string; protocol: string; counts: LaneCounts['bytes'] },
+    createSocket: (stream: TlsChannelStream) => Socket,
+    options: { peer: string; protocol: string; counts: FastChannelCounters['bytes'] },
   ) {
     this.remotePeer = options.peer;
     this.protocol = options.protocol;
@@ -172,7 +172,7 @@ export class LaneStream implements Lane {
     if (this.waiting >= QUEUE_BYTES_HIGH) this.socket.pause();
     if (this.isWaking) return;
     this.isWaking = true;
-    void nextTurn().then(() => {
+    void yieldToEventLoop().then(() => {
       this.isWaking = false;
       this.changes.tell();
     });

@@ -9,35 +9,35 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from '../clock.js';
-import { asError, printable, reasonText } from '../errors.js';
-import { orAborted, within } from '../waiting/deadline.js';
+import { asError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
+import { raceWithAbortSignal, within } from '../waiting/deadline.js';
 import { Listeners } from '../waiting/listeners.js';
-import { firstToAnswer, type TcpAddress } from './first-to-answer.js';
+import { findFirstResponsiveAddress, type TcpAddress } from './first-to-answer.js';
 import type {
   ByteStream,
   DhtCounts,
-  GossipVerdict,
+  GossipValidationResult,
   Host,
-  HostFigures,
+  P2pHostStats,
   StreamHandler,
   StreamLimits,
   TopicCounts,
 } from './host.js';
 import { hostErrors } from './host-errors.js';
-import { LaneSockets } from './lane-sockets.js';
+import { TlsFastChannelTransport } from './lane-sockets.js';
 import {
   createNode,
+  enableTopicScoring,
   GOSSIP_BYTES_MAX,
   type Libp2pHostDeps,
   type Libp2pHostOptions,
+  type Libp2pServices,
   routingTableSize,
-  type Services,
-  scoreTopic,
-  verdict,
+  toGossipsubResult,
 } from './libp2p-node.js';
-import { hostListenError } from './listen.js';
+import { toP2pListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
-import { ReceiveWindows, type SizedStream } from './receive-windows.js';
+import { ReceiveWindowManager, type ResizableYamuxStream } from './receive-windows.js';
 
 /** Multicodec codes for raw binary and SHA-256. */
 const RAW_CODEC = 0x55;
@@ -64,7 +64,7 @@ const PEER_IDS_MAX = 20_000;
 /** The fastest stream opening on each connection, as an estimate of its round-trip time without queueing. */
 type RoundTrips = WeakMap<Connection, number>;
 
-interface YamuxStream extends SizedStream {
+interface YamuxStream extends ResizableYamuxStream {
   getRTT(): number;
   onMuxerNeedsDrain(): void;
 }
@@ -80,8 +80,8 @@ export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHost
         isOutbound: connection.direction === 'outbound',
         roundTripMs: roundTrips.get(connection),
       }));
-  const lanes = options.fastLane ? new LaneSockets({ clock: deps.clock, connectionsTo }) : undefined;
-  const node: Libp2p<Services> = await createNode(deps, options, lanes?.sort.bind(lanes));
+  const lanes = options.fastLane ? new TlsFastChannelTransport({ clock: deps.clock, connectionsTo }) : undefined;
+  const node: Libp2p<Libp2pServices> = await createNode(deps, options, lanes?.sort.bind(lanes));
   return new Libp2pHost(node, lanes, roundTrips, deps, options);
 }
 
@@ -96,20 +96,20 @@ class Libp2pHost implements Host {
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private readonly topicCounts = new Map<string, TopicCounts>();
   private readonly dhtCounts: DhtCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
-  private readonly windows: ReceiveWindows;
+  private readonly windows: ReceiveWindowManager;
   private running = false;
   private stopping: Promise<void> | undefined;
 
   constructor(
-    private readonly node: Libp2p<Services>,
-    readonly lanes: LaneSockets | undefined,
+    private readonly node: Libp2p<Libp2pServices>,
+    readonly lanes: TlsFastChannelTransport | undefined,
     private readonly roundTrips: RoundTrips,
     private readonly deps: Libp2pHostDeps,
     private readonly options: Libp2pHostOptions,
   ) {
     this.peerId = deps.key.peerId;
     this.clock = deps.clock;
-    this.windows = new ReceiveWindows(deps.clock);
+    this.windows = new ReceiveWindowManager(deps.clock);
     node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
     node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
@@ -129,7 +129,7 @@ class Libp2pHost implements Host {
       this.running = true;
     } catch (cause) {
       await this.node.stop();
-      throw hostListenError(cause, this.options.listen);
+      throw toP2pListenError(cause, this.options.listen);
     }
   }
 
@@ -161,7 +161,7 @@ class Libp2pHost implements Host {
       );
       this.connecting.set(peer, dial);
     }
-    return orAborted(dial, signal, () => this.unreachable(peer, signal.reason, signal));
+    return raceWithAbortSignal(dial, signal, () => this.unreachable(peer, signal.reason, signal));
   }
 
   private async dial(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
@@ -197,7 +197,7 @@ class Libp2pHost implements Host {
       while (left.size > 1) {
         const addresses = [...left.values()].flatMap((target) => toTcpAddress(target) ?? []);
         if (addresses.length < left.size) break;
-        const { target } = await firstToAnswer(addresses, this.deps.clock, signal);
+        const { target } = await findFirstResponsiveAddress(addresses, this.deps.clock, signal);
         try {
           return await this.node.dial(target, { signal });
         } catch (cause) {
@@ -284,20 +284,20 @@ class Libp2pHost implements Host {
 
   subscribe(
     topic: string,
-    validate: (from: string, bytes: Uint8Array) => GossipVerdict,
+    validate: (from: string, bytes: Uint8Array) => GossipValidationResult,
     deliver: (from: string, bytes: Uint8Array) => void,
   ): void {
     const gossip = this.requireGossip();
     if (this.deliveries.has(topic)) throw new Error(`already subscribed to ${topic}`);
     this.deliveries.set(topic, deliver);
-    scoreTopic(gossip, topic);
+    enableTopicScoring(gossip, topic);
     const received = { accept: 0, ignore: 0, reject: 0 };
     this.topicCounts.set(topic, { published: 0, received });
     gossip.topicValidators.set(topic, (_source, message) => {
       const isWellFormed = message.type === 'signed' && message.data.byteLength <= GOSSIP_BYTES_MAX;
       const result = isWellFormed ? validate(message.from.toString(), message.data) : 'reject';
       received[result] += 1;
-      return verdict(result);
+      return toGossipsubResult(result);
     });
     gossip.subscribe(topic);
   }
@@ -341,9 +341,9 @@ class Libp2pHost implements Host {
     }
   }
 
-  figures(): HostFigures {
+  figures(): P2pHostStats {
     const { dht } = this.node.services;
-    const topics: HostFigures['topics'] = {};
+    const topics: P2pHostStats['topics'] = {};
     for (const [topic, counts] of this.topicCounts) {
       topics[topic] = { ...counts, subscribers: this.requireGossip().getSubscribers(topic).length };
     }
@@ -354,14 +354,14 @@ class Libp2pHost implements Host {
   }
 
   private awaitWithLimit<T>(ms: number, work: Promise<T>): Promise<T> {
-    return within(this.deps.clock, ms, undefined, (limit) => orAborted(work, limit));
+    return within(this.deps.clock, ms, undefined, (limit) => raceWithAbortSignal(work, limit));
   }
 
-  private get gossip(): Services['gossip'] {
+  private get gossip(): Libp2pServices['gossip'] {
     return this.node.services.gossip;
   }
 
-  private requireGossip(): NonNullable<Services['gossip']> {
+  private requireGossip(): NonNullable<Libp2pServices['gossip']> {
     if (this.gossip === undefined) throw new Error('gossip is not enabled on this host');
     return this.gossip;
   }
@@ -443,7 +443,7 @@ function isTimeout(reason: unknown): boolean {
 function describeCause(cause: unknown): string {
   if (cause instanceof AggregateError) {
     const reasons = cause.errors.map((error: unknown) => describeCause(error));
-    return printable([...new Set(reasons)].join('; '));
+    return sanitiseForDisplay([...new Set(reasons)].join('; '));
   }
-  return printable(reasonText(cause));
+  return sanitiseForDisplay(getErrorMessage(cause));
 }

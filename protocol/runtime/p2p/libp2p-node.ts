@@ -20,14 +20,14 @@ import { yamux } from '@libp2p/yamux';
 import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
-import { DHT_PROTOCOL, type Gate, type GossipVerdict } from './host.js';
-import { joinWrites, type TcpConnection } from './joined-writes.js';
-import { WINDOW_BYTES_MIN, WINDOW_BYTES_OWN } from './receive-windows.js';
+import { type ConnectionGate, DHT_PROTOCOL, type GossipValidationResult } from './host.js';
+import { coalesceSocketWrites, type TcpConnection } from './joined-writes.js';
+import { WINDOW_BYTES_GUARANTEED, WINDOW_BYTES_MIN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
   /** The host's identity key. Typed structurally, because this layer cannot import protocol/trust. */
   key: { readonly peerId: string; readonly privateKey: PrivateKey };
-  gate: Gate;
+  gate: ConnectionGate;
   log: Logger;
   clock: Clock;
 }
@@ -53,7 +53,7 @@ const PEERS_MAX = 1000;
 
 const KiB = 1024;
 /** Window sizes for libp2p's internal streams. Application streams are sized by receive-windows.ts. */
-const YAMUX_STREAMS = { initialStreamWindowSize: WINDOW_BYTES_MIN, maxStreamWindowSize: WINDOW_BYTES_OWN };
+const YAMUX_STREAMS = { initialStreamWindowSize: WINDOW_BYTES_MIN, maxStreamWindowSize: WINDOW_BYTES_GUARANTEED };
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /**
  * Size limit for a gossipsub batch and the outbound buffer. A batch may include all recent messages that a peer missed,
@@ -98,22 +98,22 @@ const TOPIC_SCORE: TopicScoreParams = {
 const silent = Object.assign(() => {}, { error: () => {}, trace: () => {}, enabled: false, newScope: () => silent });
 const silentComponents: ComponentLogger = { forComponent: () => silent };
 
-export interface Services extends ServiceMap {
+export interface Libp2pServices extends ServiceMap {
   gossip?: GossipSub;
   dht?: KadDHT;
 }
 
 /** Intercepts each inbound socket, and either handles it or passes it to libp2p. */
-export type SortSocket = (socket: Socket, toLibp2p: (socket: Socket) => void) => void;
+export type InboundSocketRouter = (socket: Socket, toLibp2p: (socket: Socket) => void) => void;
 
 /** Creates a libp2p node without starting it. */
 export function createNode(
   deps: Pick<Libp2pHostDeps, 'key' | 'gate'>,
   options: Libp2pHostOptions,
-  sort?: SortSocket,
-): Promise<Libp2p<Services>> {
+  sort?: InboundSocketRouter,
+): Promise<Libp2p<Libp2pServices>> {
   const denied = (peer: { toString(): string }) => !deps.gate.admits(peer.toString());
-  return createLibp2p<Services>({
+  return createLibp2p<Libp2pServices>({
     start: false,
     privateKey: deps.key.privateKey,
     logger: silentComponents,
@@ -148,7 +148,7 @@ export function createNode(
 /**
  * Returns a TCP transport whose inbound sockets go through `sort` first. Relies on the listener's non-public `server`.
  */
-function sharedTcp(sort: SortSocket): ReturnType<typeof tcp> {
+function sharedTcp(sort: InboundSocketRouter): ReturnType<typeof tcp> {
   return (components) => {
     const transport = tcp()(components);
     const createListener = transport.createListener.bind(transport);
@@ -165,7 +165,7 @@ function sharedTcp(sort: SortSocket): ReturnType<typeof tcp> {
   };
 }
 
-function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Services> {
+function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Libp2pServices> {
   const services = {
     identify: identify(),
     ping: ping({ maxInboundStreams: 16, maxOutboundStreams: 16 }),
@@ -183,7 +183,7 @@ function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Services> {
       : {}),
   };
   // The cast is needed because the types cannot express dependencies between optional services.
-  return services as unknown as ServiceFactoryMap<Services>;
+  return services as unknown as ServiceFactoryMap<Libp2pServices>;
 }
 
 function gossipOptions() {
@@ -219,7 +219,7 @@ const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
   for (const method of ['secureInbound', 'secureOutbound'] as const) {
     const secure = encrypter[method].bind(encrypter);
     encrypter[method] = (connection, options) => {
-      joinWrites(connection as unknown as TcpConnection);
+      coalesceSocketWrites(connection as unknown as TcpConnection);
       return secure(connection, options);
     };
   }
@@ -229,7 +229,7 @@ const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
 /**
  * Enables peer scoring for a topic by updating gossipsub's live parameters, since topics are added after its creation.
  */
-export function scoreTopic(gossip: GossipSub, topic: string): void {
+export function enableTopicScoring(gossip: GossipSub, topic: string): void {
   const { opts } = gossip as unknown as { opts: { scoreParams: PeerScoreParams } };
   opts.scoreParams.topics[topic] = TOPIC_SCORE;
 }
@@ -240,6 +240,6 @@ export function routingTableSize(dht: KadDHT): number {
 }
 
 /** Casts a validation result to gossipsub's enum, which has the same string values. */
-export function verdict(of: GossipVerdict) {
+export function toGossipsubResult(of: GossipValidationResult) {
   return of as Awaited<ReturnType<NonNullable<ReturnType<GossipSub['topicValidators']['get']>>>>;
 }

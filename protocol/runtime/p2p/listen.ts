@@ -2,7 +2,7 @@
  * Converts HTTP and libp2p listen failures to clear errors. libp2p's own messages refer to settings that operators
  * cannot change.
  */
-import { type DomainError, defineErrors, printable, reasonText } from '../errors.js';
+import { type DomainError, defineErrors, getErrorMessage, sanitiseForDisplay } from '../errors.js';
 import { hostErrors } from './host-errors.js';
 
 const httpErrors = defineErrors('http', {
@@ -41,18 +41,18 @@ export function splitHostPort(listen: string): { host: string; port: number } {
 }
 
 /** Converts a failure to bind the `listen` address to `http/port-taken` or `http/cannot-listen`. */
-export function webListenError(cause: unknown, listen: string): DomainError {
+export function toHttpListenError(cause: unknown, listen: string): DomainError {
   const { code, message } = cause as { code?: string; message?: string };
   if (code === 'EADDRINUSE') return httpErrors('port-taken', { address: listen }, { cause });
   return httpErrors(
     'cannot-listen',
-    { address: listen, reason: getReason(code, message ?? reasonText(cause)) },
+    { address: listen, reason: getReason(code, message ?? getErrorMessage(cause)) },
     { cause },
   );
 }
 
 /** Describes a listen failure, for callers that create their own error. */
-export function whyNotListening(cause: unknown): string {
+export function describeListenFailure(cause: unknown): string {
   const { code, message } = cause as { code?: string; message?: string };
   return getReason(code, message ?? String(cause));
 }
@@ -61,8 +61,8 @@ export function whyNotListening(cause: unknown): string {
 const LIBP2P_LINE = /^\s*(\/\S+): (.+)$/gm;
 
 /** Converts a libp2p listen failure to `host/port-taken` or `host/cannot-listen`. */
-export function hostListenError(cause: unknown, listen: readonly string[]): DomainError {
-  const text = reasonText(cause);
+export function toP2pListenError(cause: unknown, listen: readonly string[]): DomainError {
+  const text = getErrorMessage(cause);
   const failed = [...text.matchAll(LIBP2P_LINE)].map(([, address = '', why = '']) => {
     const code = /\b(?:E[A-Z]{3,}|ERR_[A-Z_]+)\b/.exec(why)?.[0];
     return { address, isTaken: code === 'EADDRINUSE', reason: getReason(code, why) };
@@ -76,5 +76,5 @@ export function hostListenError(cause: unknown, listen: readonly string[]): Doma
 
 /** Returns the reason for a failure, without a final full stop so that it fits into a sentence. */
 function getReason(code: string | undefined, text: string): string {
-  return REASONS[code ?? ''] ?? printable(text.trim()).replace(/\.+$/, '');
+  return REASONS[code ?? ''] ?? sanitiseForDisplay(text.trim()).replace(/\.+$/, '');
 }

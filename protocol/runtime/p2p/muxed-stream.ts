@@ -18,7 +18,7 @@ export const streamErrors = defineErrors('stream', {
 type StreamEvent = 'message' | 'drain' | 'idle' | 'close' | 'end' | 'remoteCloseWrite';
 
 /** The subset of libp2p's stream that this adapter uses. */
-export interface Muxed {
+export interface RawLibp2pStream {
   readonly protocol: string;
   readonly status: string;
   readonly readStatus: string;
@@ -54,7 +54,7 @@ export class MuxedStream implements ByteStream {
   private readonly changes = new Listeners();
 
   constructor(
-    private readonly stream: Muxed,
+    private readonly stream: RawLibp2pStream,
     options: { peer: string; onClosed: (stream: MuxedStream) => void },
   ) {
     this.remotePeer = options.peer;

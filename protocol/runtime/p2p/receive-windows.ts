@@ -4,14 +4,14 @@
  * consumption. Only the receiver decides, so this works with senders of every release.
  */
 import type { Clock } from '../clock.js';
-import { ESTABLISHED, UNANSWERED_BYTES_MAX } from './window-updates.js';
+import { WINDOW_UPDATE_THRESHOLD_BYTES, YAMUX_STATE_ESTABLISHED } from './window-updates.js';
 
 const MiB = 2 ** 20;
 /** The initial receive window. Both ends assume it when a stream opens, so it must be the same on every host. */
 export const WINDOW_BYTES_MIN = MiB / 4;
 export const WINDOW_BYTES_MAX = 16 * MiB;
 /** The window size that every stream may reach. Larger windows borrow from a pool shared by all streams. */
-export const WINDOW_BYTES_OWN = 2 * MiB;
+export const WINDOW_BYTES_GUARANTEED = 2 * MiB;
 export const WINDOW_POOL_BYTES = 128 * MiB;
 /**
  * Approximate maximum throughput of Noise and yamux. It keeps low-latency streams from borrowing more than they can
@@ -22,7 +22,7 @@ const BYTES_PER_MS_MAX = 200_000;
 const PERIOD_MS_MIN = 100;
 
 /** The members of a yamux stream that are used here. Its public type omits most of them. */
-export interface SizedStream {
+export interface ResizableYamuxStream {
   readonly state: number;
   readonly recvWindowCapacity: number;
   recvWindow: number;
@@ -31,13 +31,13 @@ export interface SizedStream {
   sendWindowUpdate(): void;
 }
 
-export class ReceiveWindows {
+export class ReceiveWindowManager {
   private pool = WINDOW_POOL_BYTES;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
   /** Takes over a stream's window sizing from yamux. Call the returned function when the stream has closed. */
-  manage(stream: SizedStream, roundTripMs: () => number): () => void {
+  manage(stream: ResizableYamuxStream, roundTripMs: () => number): () => void {
     const send = stream.sendWindowUpdate.bind(stream);
     const consumed = new RecentBytes(this.clock.monotonic());
     let credit = stream.recvWindowCapacity;
@@ -50,9 +50,9 @@ export class ReceiveWindows {
     // libp2p resets a paused stream whose buffer exceeds this.
     stream.maxReadBufferLength = 2 * WINDOW_BYTES_MAX;
     stream.sendWindowUpdate = () => {
-      if (stream.state !== ESTABLISHED || isClosed) return send();
+      if (stream.state !== YAMUX_STATE_ESTABLISHED || isClosed) return send();
       const bytes = credit - stream.recvWindowCapacity;
-      if (bytes < UNANSWERED_BYTES_MAX) return;
+      if (bytes < WINDOW_UPDATE_THRESHOLD_BYTES) return;
       const ms = roundTripMs();
       const periodMs = Math.max(PERIOD_MS_MIN, ms);
       const recent = consumed.add(bytes, this.clock.monotonic(), periodMs);
@@ -60,11 +60,11 @@ export class ReceiveWindows {
       // Borrow from the pool only what the reader consumes in two round trips, which may be much shorter than two
       // periods.
       const needed = Math.min(WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
-      const useful = Math.max(WINDOW_BYTES_OWN, Math.min(WINDOW_BYTES_MAX, needed));
-      const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_OWN + borrowed + this.pool));
+      const useful = Math.max(WINDOW_BYTES_GUARANTEED, Math.min(WINDOW_BYTES_MAX, needed));
+      const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_GUARANTEED + borrowed + this.pool));
       // Credit cannot be taken back, so a window shrinks only as the sender uses it.
       credit = Math.max(size, stream.recvWindowCapacity);
-      borrow(Math.max(0, credit - WINDOW_BYTES_OWN));
+      borrow(Math.max(0, credit - WINDOW_BYTES_GUARANTEED));
       stream.recvWindow = credit;
       stream.maxStreamWindowSize = credit;
       send();

@@ -3,19 +3,19 @@
  * default, which allows about 22 MB/s at a 150 ms round trip. Fixed-size blocks are sent round-robin, so no framing is
  * needed.
  */
-import type { Lane } from './host.js';
+import type { FastChannelStream } from './host.js';
 import { streamErrors } from './muxed-stream.js';
 
 export const STRIPE_BYTES = 256 * 1024;
 
-export class StripedLane implements Lane {
+export class StripedChannelStream implements FastChannelStream {
   readonly remotePeer: string;
   readonly protocol: string;
   readonly copiesWrites: boolean;
   readonly ended: Promise<Error | undefined>;
   private written = 0;
 
-  constructor(private readonly stripes: readonly Lane[]) {
+  constructor(private readonly stripes: readonly FastChannelStream[]) {
     const first = stripeAt(stripes, 0);
     this.remotePeer = first.remotePeer;
     this.protocol = first.protocol;

@@ -4,7 +4,7 @@
  */
 
 /** The members of a yamux stream that this module uses. Its public type omits them. */
-export interface Windowed {
+export interface YamuxWindowState {
   readonly state: number;
   readonly recvWindow: number;
   readonly recvWindowCapacity: number;
@@ -15,14 +15,18 @@ export interface Windowed {
  * The yamux state in which window updates can be delayed. In other states they acknowledge the stream, or yamux delays
  * them itself.
  */
-export const ESTABLISHED = 3;
+export const YAMUX_STATE_ESTABLISHED = 3;
 /** Bytes received before a window update is sent. An eighth of the smallest window, so that senders never stall. */
-export const UNANSWERED_BYTES_MAX = 32 * 1024;
+export const WINDOW_UPDATE_THRESHOLD_BYTES = 32 * 1024;
 
-/** @deprecated The host uses `ReceiveWindows`, which also sizes the window. */
-export function spareWindowUpdates(stream: Windowed): void {
+/** @deprecated The host uses `ReceiveWindowManager`, which also sizes the window. */
+export function batchWindowUpdates(stream: YamuxWindowState): void {
   const send = stream.sendWindowUpdate.bind(stream);
   stream.sendWindowUpdate = () => {
-    if (stream.state !== ESTABLISHED || stream.recvWindow - stream.recvWindowCapacity >= UNANSWERED_BYTES_MAX) send();
+    if (
+      stream.state !== YAMUX_STATE_ESTABLISHED ||
+      stream.recvWindow - stream.recvWindowCapacity >= WINDOW_UPDATE_THRESHOLD_BYTES
+    )
+      send();
   };
 }

@@ -5,12 +5,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Random, randomHex } from '../random.js';
-import { recordsOf } from './leveldb-log.js';
+import { readLevelDbLogRecords } from './leveldb-log.js';
 
-export const MARK = { ns: 'store.batch', key: 'last' } as const;
+export const BATCH_MARKER_ROW = { ns: 'store.batch', key: 'last' } as const;
 const LOG = /^\d+\.log$/;
 
-export class BatchMarks {
+export class BatchMarkerGenerator {
   private readonly opened: string;
   private count = 0;
 
@@ -27,10 +27,10 @@ export class BatchMarks {
 /**
  * Whether the batch with this marker is complete in LevelDB's write-ahead log, and so would be recovered. Read-only.
  */
-export function isInLog(folder: string, mark: string): boolean {
+export function isBatchInWriteAheadLog(folder: string, mark: string): boolean {
   for (const name of readdirSync(folder)) {
     if (!LOG.test(name)) continue;
-    for (const record of recordsOf(readFileSync(join(folder, name))))
+    for (const record of readLevelDbLogRecords(readFileSync(join(folder, name))))
       if (Buffer.from(record.buffer, record.byteOffset, record.length).includes(mark)) return true;
   }
   return false;

@@ -4,22 +4,22 @@
  */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Db } from './level-db.js';
+import type { LevelDatabase } from './level-db.js';
 
 /** These namespaces sort before and after all others, so a table with a row of each overlaps every other table. */
-export const OUTER_NAMESPACES = ['!compaction', '~compaction'];
+export const COMPACTION_BOUNDARY_NAMESPACES = ['!compaction', '~compaction'];
 
 /** The compaction method of classic-level, which `level` uses on Node.js but omits from its types. */
 interface Compactable {
   compactRange(start: string, end: string): Promise<void>;
 }
 
-export function compactTables(db: Db): Promise<void> {
+export function compactTables(db: LevelDatabase): Promise<void> {
   return (db as unknown as Compactable).compactRange(' ', '\u007f');
 }
 
 /** Makes LevelDB delete obsolete table files, which it does only after a compaction. An empty range suffices. */
-export function unlinkReplacedTables(db: Db): Promise<void> {
+export function unlinkReplacedTables(db: LevelDatabase): Promise<void> {
   return (db as unknown as Compactable).compactRange(' ', ' ');
 }
 
@@ -27,7 +27,7 @@ export function unlinkReplacedTables(db: Db): Promise<void> {
  * Whether LevelDB's MANIFEST or LOG file still contains keys of these namespaces. They are rewritten only when the
  * database is opened.
  */
-export async function quotesKeysOf(folder: string, namespaces: readonly string[]): Promise<boolean> {
+export async function hasKeysInMetadataFiles(folder: string, namespaces: readonly string[]): Promise<boolean> {
   for (const name of await readdir(folder)) {
     if (name !== 'LOG' && !name.startsWith('MANIFEST-')) continue;
     const bytes = await readFile(join(folder, name));

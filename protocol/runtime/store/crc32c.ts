@@ -22,7 +22,7 @@ export function crc32c(bytes: Uint8Array): number {
 }
 
 /** Masks a CRC as LevelDB does before storing it, because checksums of data that contains plain CRCs are weak. */
-export function masked(crc: number): number {
+export function maskCrc(crc: number): number {
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
 }
 

@@ -1,4 +1,4 @@
-import type { Range, Store, StoreOp } from './store.js';
+import type { Store, StoreKeyRange, StoreOp } from './store.js';
 
 const ROWS_PER_BATCH = 1000;
 
@@ -6,7 +6,7 @@ const ROWS_PER_BATCH = 1000;
 export async function deleteRows(
   store: Pick<Store, 'iterate' | 'commit'>,
   ns: string,
-  range: Range,
+  range: StoreKeyRange,
   matches?: (key: string, value: string) => boolean,
 ): Promise<void> {
   const ops: StoreOp[] = [];
@@ -18,6 +18,6 @@ export async function deleteRows(
 }
 
 /** Returns the range of the key `id` and all keys under `id/`. All ids in the namespace must have the same length. */
-export function rowsOf(id: string): Range {
+export function keyRangeForId(id: string): StoreKeyRange {
   return { gte: id, lt: `${id}0` };
 }

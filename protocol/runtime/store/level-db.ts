@@ -1,32 +1,32 @@
 /** Opens the LevelDB database behind a store. This is the only file that imports `level`. */
 import type { Level } from 'level';
-import { type FindOptions, findDamage } from './store-check.js';
+import { findStoreDamage, type StoreCheckOptions } from './store-check.js';
 import { storeErrors } from './store-errors.js';
 
-export type Db = Level<string, Uint8Array>;
+export type LevelDatabase = Level<string, Uint8Array>;
 
 /** One operation of a LevelDB batch. String values are stored as UTF-8. */
 export type LevelOp = { type: 'put'; key: string; value: Uint8Array | string } | { type: 'del'; key: string };
 
 /** Separates the namespace from the key in a database key. */
-export const SEPARATOR = '\u0000';
+export const NAMESPACE_SEPARATOR = '\u0000';
 
 /**
  * Rejects a store from which LevelDB would silently drop data. Read-only. With `mustExist`, a missing store is an error
  * too, since it would look like an empty Galaxy.
  * @throws `store/corrupt`
  */
-export function refuseDamaged(folder: string, options: FindOptions = {}): void {
-  const reason = findDamage(folder, options);
+export function assertStoreIntact(folder: string, options: StoreCheckOptions = {}): void {
+  const reason = findStoreDamage(folder, options);
   if (reason !== undefined) throw storeErrors('corrupt', { folder, reason });
 }
 
-export async function openLevel(folder: string): Promise<Db> {
+export async function openLevel(folder: string): Promise<LevelDatabase> {
   // Check on every reopening too, because LevelDB creates an empty database if its CURRENT file is missing.
-  refuseDamaged(folder, { tables: false });
+  assertStoreIntact(folder, { tables: false });
   // Import lazily, because commands and job handlers use this file without opening a store.
   const level = await import('level');
-  const db: Db = new level.Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
+  const db: LevelDatabase = new level.Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
   try {
     await db.open();
     return withDirectBatches(db);
@@ -47,7 +47,7 @@ interface Implementation {
  * Bypasses abstract-level's batch preprocessing, which copies each operation for unused features and costs three times
  * as much as the write. Chained batches were rejected, because only garbage collection frees their memory.
  */
-function withDirectBatches(db: Db): Db {
+function withDirectBatches(db: LevelDatabase): LevelDatabase {
   const checked = db.batch.bind(db) as (...args: unknown[]) => unknown;
   const batch = (...args: [ops?: readonly LevelOp[], options?: object]) => {
     const [ops, options = {}] = args;

@@ -1,5 +1,5 @@
 /** Parses LevelDB's logs and manifests without opening the database. Format: LevelDB's doc/log_format.md. */
-import { crc32c, masked } from './crc32c.js';
+import { crc32c, maskCrc } from './crc32c.js';
 
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
@@ -9,7 +9,7 @@ const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
  * Returns the offset of the first corrupt record, if a valid one follows it. A torn final write does not count as
  * damage.
  */
-export function damagedAt(log: Uint8Array): number | undefined {
+export function findLogCorruptionOffset(log: Uint8Array): number | undefined {
   let bad: number | undefined;
   for (const { at, valid, type } of fragments(log)) {
     // A new record starts only after all earlier ones were synced, so the earlier damage is not a torn write.
@@ -20,7 +20,7 @@ export function damagedAt(log: Uint8Array): number | undefined {
 }
 
 /** Yields a log's complete records in order, stopping at the first invalid one. */
-export function* recordsOf(log: Uint8Array): Generator<Uint8Array> {
+export function* readLevelDbLogRecords(log: Uint8Array): Generator<Uint8Array> {
   let parts: Uint8Array[] = [];
   for (const { valid, type, bytes } of fragments(log)) {
     if (!valid) return;
@@ -37,7 +37,7 @@ const PUT = 1;
  * Yields the keys that a write-ahead log record puts or deletes. Each operation is a tag, a key and, for a put, a
  * value.
  */
-export function* batchKeys(record: Uint8Array): Generator<{ key: string; isDeleted: boolean }> {
+export function* readWriteBatchKeys(record: Uint8Array): Generator<{ key: string; isDeleted: boolean }> {
   let at = BATCH_HEADER_BYTES;
   const take = (): Uint8Array => {
     let length = 0;
@@ -74,7 +74,7 @@ function* fragments(log: Uint8Array): Generator<Fragment> {
       const fits = next <= end;
       const bytes = fits ? log.subarray(at + HEADER_BYTES, next) : new Uint8Array();
       const isKnown = type === FULL || type === FIRST || type === MIDDLE || type === LAST;
-      const valid = fits && isKnown && masked(crc32c(log.subarray(at + HEADER_BYTES - 1, next))) === checksum;
+      const valid = fits && isKnown && maskCrc(crc32c(log.subarray(at + HEADER_BYTES - 1, next))) === checksum;
       yield { at, valid, type, bytes };
       // With an invalid length, the rest of the block cannot be parsed.
       if (!fits) break;

@@ -3,8 +3,8 @@
  * so LevelDB would return corrupt data unnoticed. Format: LevelDB's doc/table_format.md and doc/impl.md; Snappy's
  * format_description.txt.
  */
-import { crc32c, masked } from './crc32c.js';
-import { recordsOf } from './leveldb-log.js';
+import { crc32c, maskCrc } from './crc32c.js';
+import { readLevelDbLogRecords } from './leveldb-log.js';
 
 const FOOTER_BYTES = 48;
 const HANDLES_BYTES = 40;
@@ -27,7 +27,7 @@ class CorruptTableError extends Error {
 }
 
 /** Returns the offset of the first corrupt part of a table file, or undefined if it is intact. */
-export function tableDamagedAt(table: Uint8Array): number | undefined {
+export function findTableCorruptionOffset(table: Uint8Array): number | undefined {
   try {
     checkTable(table);
     return undefined;
@@ -66,7 +66,7 @@ function block(table: Uint8Array, { offset, size }: Handle, limit: number): { by
   // A handle that points outside the table is itself corrupt, so report an offset no later than the footer.
   if (end + TRAILER_BYTES > limit) throw new CorruptTableError(Math.min(offset, limit));
   const checksum = new DataView(table.buffer, table.byteOffset + end + 1, 4).getUint32(0, true);
-  if (masked(crc32c(table.subarray(offset, end + 1))) !== checksum) throw new CorruptTableError(offset);
+  if (maskCrc(crc32c(table.subarray(offset, end + 1))) !== checksum) throw new CorruptTableError(offset);
   return { bytes: table.subarray(offset, end), kind: table[end] as number };
 }
 
@@ -126,10 +126,10 @@ const TAGS = { comparator: 1, log: 2, next: 3, last: 4, pointer: 5, deleted: 6, 
  * Returns the sizes of a manifest's live tables by file number, or undefined if it cannot be parsed. Other table files
  * are leftovers of an interrupted compaction.
  */
-export function tablesInForce(manifest: Uint8Array): Map<number, number> | undefined {
+export function readLiveTables(manifest: Uint8Array): Map<number, number> | undefined {
   const tables = new Map<number, number>();
   try {
-    for (const record of recordsOf(manifest)) {
+    for (const record of readLevelDbLogRecords(manifest)) {
       const reader = new Reader(record, 0);
       while (!reader.ended) {
         const tag = reader.number();

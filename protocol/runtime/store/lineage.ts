@@ -12,12 +12,12 @@ import { readJson, type Store, type StoreOp } from './store.js';
 
 const NS = 'lineage';
 const NOTE = 'note/';
-export const MARK_EVERY_MS = 5000;
+export const LINEAGE_MARK_INTERVAL_MS = 5000;
 const STARTS_MAX = 1000;
 /** The name of the note that holds the nonce of the start that peers have on record. */
 const KEPT = 'kept';
 
-export interface Start {
+export interface ProcessStartMarker {
   nonce: string;
   /** The last persisted value of this start's write counter. */
   mark: number;
@@ -28,7 +28,7 @@ const start = z.object({ nonce: z.string(), mark: z.number().int().nonnegative()
 /**
  * Whether a folder's list of starts includes the last observed state, which means that it was not restored or copied.
  */
-export function goesOnFrom(last: Start, starts: readonly Start[]): boolean {
+export function continuesFromStart(last: ProcessStartMarker, starts: readonly ProcessStartMarker[]): boolean {
   return starts.some(({ nonce, mark }) => nonce === last.nonce && mark >= last.mark);
 }
 
@@ -36,15 +36,19 @@ export function goesOnFrom(last: Start, starts: readonly Start[]): boolean {
  * Returns the newest `max` starts, oldest first, always including those in `kept`. `max` must exceed the length of
  * `kept`.
  */
-function newest(starts: readonly Start[], max: number, kept: readonly (string | undefined)[]): Start[] {
+function newest(
+  starts: readonly ProcessStartMarker[],
+  max: number,
+  kept: readonly (string | undefined)[],
+): ProcessStartMarker[] {
   if (starts.length <= max) return [...starts];
-  const isKept = ({ nonce }: Start) => kept.includes(nonce);
+  const isKept = ({ nonce }: ProcessStartMarker) => kept.includes(nonce);
   const remaining = max - starts.filter(isKept).length;
   const others = new Set(starts.filter((one) => !isKept(one)).slice(-remaining));
   return starts.filter((one) => isKept(one) || others.has(one));
 }
 
-export class Lineage {
+export class DataFolderLineage {
   /** A wrapper around the store whose commits advance the mark. Use it for ordinary writes. */
   readonly store: Store;
   /**
@@ -53,7 +57,7 @@ export class Lineage {
    */
   readonly uncounted: Pick<Store, 'get' | 'commit'>;
   private readonly notes = new Map<string, string>();
-  private earlier: Start[] = [];
+  private earlier: ProcessStartMarker[] = [];
   private announced: Promise<void> | undefined;
   private counted = 0;
   private onDisk = 0;
@@ -89,8 +93,8 @@ export class Lineage {
     clock: Pick<Clock, 'monotonic' | 'after'>,
     nonce: string,
     isWeighty: (op: StoreOp) => boolean = () => false,
-  ): Promise<Lineage> {
-    const lineage = new Lineage(inner, clock, nonce, isWeighty);
+  ): Promise<DataFolderLineage> {
+    const lineage = new DataFolderLineage(inner, clock, nonce, isWeighty);
     const known = z.array(start).parse(readJson(await inner.get(NS, 'starts')) ?? []);
     const last = start.optional().parse(readJson(await inner.get(NS, 'mark')));
     lineage.earlier = known.map((one) => (one.nonce === last?.nonce ? last : one));
@@ -108,7 +112,7 @@ export class Lineage {
   }
 
   /** All announced earlier starts, oldest first, followed by the current one. */
-  get starts(): readonly Start[] {
+  get starts(): readonly ProcessStartMarker[] {
     return [...this.earlier, this.now];
   }
 
@@ -116,11 +120,11 @@ export class Lineage {
    * Returns up to `max` earlier starts, for a size-limited message. The start with the requested nonce is always
    * included.
    */
-  earlierStarts(max: number, requestedNonce?: string): readonly Start[] {
+  earlierStarts(max: number, requestedNonce?: string): readonly ProcessStartMarker[] {
     return newest(this.earlier, max, [this.noted(KEPT), requestedNonce]);
   }
 
-  get now(): Start {
+  get now(): ProcessStartMarker {
     return { nonce: this.nonce, mark: this.onDisk };
   }
 
@@ -165,8 +169,8 @@ export class Lineage {
       return;
     }
     const sinceMs = this.clock.monotonic() - this.markedAt;
-    if (sinceMs < MARK_EVERY_MS) {
-      this.due ??= this.clock.after(MARK_EVERY_MS - sinceMs, () => {
+    if (sinceMs < LINEAGE_MARK_INTERVAL_MS) {
+      this.due ??= this.clock.after(LINEAGE_MARK_INTERVAL_MS - sinceMs, () => {
         this.due = undefined;
         // Ignore the error: writers of real data will see the disk failure themselves.
         this.mark([]).catch(() => {});
@@ -180,13 +184,13 @@ export class Lineage {
     this.markedAt = this.clock.monotonic();
     this.counted += 1;
     const mark = this.counted;
-    const value = JSON.stringify({ nonce: this.nonce, mark } satisfies Start);
+    const value = JSON.stringify({ nonce: this.nonce, mark } satisfies ProcessStartMarker);
     await this.inner.commit([...ops, { ns: NS, key: 'mark', value }]);
     this.onDisk = Math.max(this.onDisk, mark);
     return mark;
   }
 }
 
-function starts(all: readonly Start[]): StoreOp {
+function starts(all: readonly ProcessStartMarker[]): StoreOp {
   return { ns: NS, key: 'starts', value: JSON.stringify(all) };
 }

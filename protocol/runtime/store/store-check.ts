@@ -13,8 +13,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../data-folder.js';
-import { damagedAt } from './leveldb-log.js';
-import { tableDamagedAt, tablesInForce } from './leveldb-table.js';
+import { findLogCorruptionOffset } from './leveldb-log.js';
+import { findTableCorruptionOffset, readLiveTables } from './leveldb-table.js';
 
 const SEAL = 'SEAL';
 /** Maximum table data hashed at each close and open, which takes about 0.1 s. */
@@ -29,14 +29,14 @@ const sealFile = z.object({
   files: z.record(z.string(), z.object({ bytes: z.number(), sha256: z.string().optional() })),
 });
 
-export interface FindOptions {
+export interface StoreCheckOptions {
   mustExist?: boolean;
   /** Whether to verify table checksums. Pass false if they have already been checked. */
   tables?: boolean;
 }
 
 /** Returns a description of the store's damage, for use in a sentence, or undefined if none is found. */
-export function findDamage(folder: string, options: FindOptions = {}): string | undefined {
+export function findStoreDamage(folder: string, options: StoreCheckOptions = {}): string | undefined {
   const names = existsSync(folder) ? readdirSync(folder) : [];
   if (!names.some((name) => LOG.test(name) || TABLE.test(name) || MANIFEST.test(name))) {
     return options.mustExist ? 'its files are missing' : undefined;
@@ -51,16 +51,16 @@ export function findDamage(folder: string, options: FindOptions = {}): string | 
   const seal = readSeal(folder);
   if (seal !== undefined) return findSealMismatch(folder, seal);
   for (const name of [manifest, ...logs]) {
-    const at = damagedAt(readFileSync(join(folder, name)));
+    const at = findLogCorruptionOffset(readFileSync(join(folder, name)));
     if (at !== undefined) return `the file ${name} is corrupt at byte ${at}, and has further changes after that point`;
   }
   if (options.tables === false) return undefined;
-  for (const damage of damagedTables(folder, TABLE_BYTES_CHECKED_MAX)) if (damage !== undefined) return damage;
+  for (const damage of scanTablesForDamage(folder, TABLE_BYTES_CHECKED_MAX)) if (damage !== undefined) return damage;
   return undefined;
 }
 
 /** Writes the SEAL file after a clean close. If that fails, the next start checks the store as after a crash. */
-export function sealStore(folder: string): void {
+export function writeStoreChecksumFile(folder: string): void {
   const files: z.output<typeof sealFile>['files'] = {};
   let tableBytes = 0;
   try {
@@ -81,7 +81,7 @@ export function sealStore(folder: string): void {
 }
 
 /** Removes the SEAL file. Call before any write, since a stale seal would make an intact store look damaged. */
-export function unsealStore(folder: string): void {
+export function removeStoreChecksumFile(folder: string): void {
   const path = join(folder, SEAL);
   if (!existsSync(path)) return;
   rmSync(path, { force: true });
@@ -118,10 +118,10 @@ function findSealMismatch(folder: string, seal: z.output<typeof sealFile>): stri
  * Yields a problem for each live table that is missing, has the wrong size or fails its checksums (newest `bytesMax`
  * bytes only). Yields nothing if the manifest cannot be parsed.
  */
-export function* damagedTables(folder: string, bytesMax: number): Generator<string | undefined> {
+export function* scanTablesForDamage(folder: string, bytesMax: number): Generator<string | undefined> {
   const current = readIfExists(join(folder, 'CURRENT'))?.toString('latin1').trim() ?? '';
   const manifest = MANIFEST.test(current) ? readIfExists(join(folder, current)) : undefined;
-  const tables = manifest && tablesInForce(manifest);
+  const tables = manifest && readLiveTables(manifest);
   let bytes = 0;
   for (const [number, size] of [...(tables ?? [])].sort(([a], [b]) => b - a)) {
     const name = ['ldb', 'sst']
@@ -136,7 +136,7 @@ export function* damagedTables(folder: string, bytesMax: number): Generator<stri
     bytes += found;
     if (found !== size) yield `the file ${name} has ${found} bytes, and should have ${size}`;
     else if (bytes <= bytesMax) {
-      const at = tableDamagedAt(readFileSync(path));
+      const at = findTableCorruptionOffset(readFileSync(path));
       yield at === undefined ? undefined : `the file ${name} is damaged at byte ${at}`;
     }
   }
@@ -146,7 +146,7 @@ export function* damagedTables(folder: string, bytesMax: number): Generator<stri
  * Verifies the checksums of all live tables and returns the first problem. The store may be open elsewhere, so tables
  * that disappear are skipped.
  */
-export async function damagedBlocks(
+export async function verifyAllTableChecksums(
   folder: string,
   signal: AbortSignal,
   onBytes: (bytes: number) => void,
@@ -158,11 +158,11 @@ export async function damagedBlocks(
     });
   const current = (await read('CURRENT'))?.toString('latin1').trim() ?? '';
   const manifest = MANIFEST.test(current) ? await read(current) : undefined;
-  for (const number of (manifest && tablesInForce(manifest))?.keys() ?? []) {
+  for (const number of (manifest && readLiveTables(manifest))?.keys() ?? []) {
     signal.throwIfAborted();
     const name = `${String(number).padStart(6, '0')}.ldb`;
     const table = await read(name);
-    const at = table && tableDamagedAt(table);
+    const at = table && findTableCorruptionOffset(table);
     if (at !== undefined) return `the file ${name} is damaged at byte ${at}`;
     onBytes(table?.length ?? 0);
   }

@@ -1,5 +1,5 @@
 /** Errors of the key-value store, and their translation from LevelDB errors. */
-import { DomainError, defineErrors, reasonText } from '../errors.js';
+import { DomainError, defineErrors, getErrorMessage } from '../errors.js';
 
 export const storeErrors = defineErrors('store', {
   corrupt: {
@@ -35,20 +35,20 @@ export const storeErrors = defineErrors('store', {
 });
 
 /** Returns the LevelDB error code of an error or of its cause. */
-export function codeOf(error: unknown): unknown {
+export function getLevelErrorCode(error: unknown): unknown {
   const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
   return cause?.code ?? code;
 }
 
-export function writeError(folder: string, cause: unknown) {
+export function toStoreWriteError(folder: string, cause: unknown) {
   // Unwrap an error from `openLevel` to get the underlying disk error.
-  if (cause instanceof DomainError && cause.cause !== undefined) return writeError(folder, innermost(cause));
-  const reason = reasonText(cause);
+  if (cause instanceof DomainError && cause.cause !== undefined) return toStoreWriteError(folder, getRootCause(cause));
+  const reason = getErrorMessage(cause);
   if (/no space left|ENOSPC|disk quota/i.test(reason)) return storeErrors('full', { folder }, { cause });
   return storeErrors('failed', { folder, reason }, { cause });
 }
 
-export function innermost(error: unknown): unknown {
+export function getRootCause(error: unknown): unknown {
   let inner: unknown = error;
   while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;
   return inner;

@@ -3,9 +3,9 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '../errors.js';
 import { syncPath } from '../folders.js';
-import { type Db, openLevel, SEPARATOR } from './level-db.js';
-import { sealStore } from './store-check.js';
-import { codeOf, innermost, storeErrors, writeError } from './store-errors.js';
+import { type LevelDatabase, NAMESPACE_SEPARATOR, openLevel } from './level-db.js';
+import { writeStoreChecksumFile } from './store-check.js';
+import { getLevelErrorCode, getRootCause, storeErrors, toStoreWriteError } from './store-errors.js';
 
 /** A raw database row, whose key includes the namespace. */
 export type StoreRow = readonly [key: Uint8Array, value: Uint8Array];
@@ -20,45 +20,45 @@ export interface StoreSnapshot {
 const SNAPSHOT_PAGE = { rows: 2000, highWaterMarkBytes: 512 * 1024 };
 
 /** Creates a point-in-time snapshot, using a LevelDB iterator. */
-export function snapshotOf(db: Db, folder: string): StoreSnapshot {
+export function createStoreSnapshot(db: LevelDatabase, folder: string): StoreSnapshot {
   const { rows, ...readAhead } = SNAPSHOT_PAGE;
   const iterator = db.iterator<Uint8Array, Uint8Array>({ keyEncoding: 'view', ...readAhead });
   return {
     next: () =>
       iterator.nextv(rows).catch((cause: unknown) => {
         // Any other error means that the database was closed, at shutdown or after a failed write.
-        const code = codeOf(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
-        throw storeErrors(code, { folder, reason: describeError(innermost(cause)) }, { cause });
+        const code = getLevelErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
+        throw storeErrors(code, { folder, reason: describeError(getRootCause(cause)) }, { cause });
       }),
     close: () => iterator.close(),
   };
 }
 
 /** Opens a snapshot of a store that no process is using. */
-export async function snapshotOfFolder(folder: string): Promise<StoreSnapshot> {
+export async function openOfflineStoreSnapshot(folder: string): Promise<StoreSnapshot> {
   const db = await openLevel(folder);
-  return { next: snapshotOf(db, folder).next, close: () => db.close() };
+  return { next: createStoreSnapshot(db, folder).next, close: () => db.close() };
 }
 
 /** Creates a new store from raw rows, then syncs and seals it. */
-export async function createStoreFrom(folder: string, pages: AsyncIterable<readonly StoreRow[]>): Promise<void> {
+export async function createStoreFromRows(folder: string, pages: AsyncIterable<readonly StoreRow[]>): Promise<void> {
   const db = await openLevel(folder);
   try {
     for await (const rows of pages) {
       const ops = rows.map(([key, value]) => ({ type: 'put' as const, key, value }));
       await db.batch<Uint8Array, Uint8Array>(ops, { keyEncoding: 'view' }).catch((cause: unknown) => {
-        throw writeError(folder, cause);
+        throw toStoreWriteError(folder, cause);
       });
     }
   } finally {
     await db.close();
   }
   for (const name of await readdir(folder)) await syncPath(join(folder, name));
-  sealStore(folder);
+  writeStoreChecksumFile(folder);
 }
 
-export function placeOfRow([key]: StoreRow): { ns: string; key: string } {
+export function splitStoreRowKey([key]: StoreRow): { ns: string; key: string } {
   const text = Buffer.from(key.buffer, key.byteOffset, key.length).toString('utf8');
-  const at = text.indexOf(SEPARATOR);
+  const at = text.indexOf(NAMESPACE_SEPARATOR);
   return { ns: text.slice(0, Math.max(0, at)), key: text.slice(at + 1) };
 }

@@ -11,24 +11,35 @@
  */
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nextTurn } from '../clock.js';
+import { yieldToEventLoop } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
-import { BatchMarks, isInLog, MARK } from './batch-mark.js';
-import { compactTables, OUTER_NAMESPACES, quotesKeysOf, removeOldInfoLog, unlinkReplacedTables } from './compaction.js';
-import { type Db, type LevelOp, openLevel, refuseDamaged, SEPARATOR } from './level-db.js';
-import { damagedTables, type FindOptions, sealStore, unsealStore } from './store-check.js';
-import { codeOf, innermost, storeErrors, writeError } from './store-errors.js';
-import { type StoreSnapshot, snapshotOf } from './store-snapshots.js';
+import { BATCH_MARKER_ROW, BatchMarkerGenerator, isBatchInWriteAheadLog } from './batch-mark.js';
+import {
+  COMPACTION_BOUNDARY_NAMESPACES,
+  compactTables,
+  hasKeysInMetadataFiles,
+  removeOldInfoLog,
+  unlinkReplacedTables,
+} from './compaction.js';
+import { assertStoreIntact, type LevelDatabase, type LevelOp, NAMESPACE_SEPARATOR, openLevel } from './level-db.js';
+import {
+  removeStoreChecksumFile,
+  type StoreCheckOptions,
+  scanTablesForDamage,
+  writeStoreChecksumFile,
+} from './store-check.js';
+import { getLevelErrorCode, getRootCause, storeErrors, toStoreWriteError } from './store-errors.js';
+import { createStoreSnapshot, type StoreSnapshot } from './store-snapshots.js';
 
-export { type Db, openLevel, refuseDamaged, storeErrors };
+export { assertStoreIntact, type LevelDatabase, openLevel, storeErrors };
 
 export type StoreOp =
   | { ns: string; key: string; value: Uint8Array | string }
   | { ns: string; key: string; delete: true };
 
-export interface Range {
+export interface StoreKeyRange {
   gt?: string;
   gte?: string;
   lt?: string;
@@ -48,7 +59,7 @@ export interface Store {
    */
   getSync(ns: string, key: string): Uint8Array | undefined;
   /** Iterates over a key range of a namespace. The yielded keys exclude the namespace. */
-  iterate(ns: string, range?: Range): AsyncIterable<[string, Uint8Array]>;
+  iterate(ns: string, range?: StoreKeyRange): AsyncIterable<[string, Uint8Array]>;
   /**
    * Commits the operations atomically, and resolves after the fsync. A rejection means that they were not saved, except
    * for `store/unknown`, after which they may reappear.
@@ -86,7 +97,7 @@ const REOPEN_SPACE_BYTES = 4 * 1024 * 1024;
 
 export interface StoreDeps {
   /** Opens the database. Tests replace it to inject disk failures. */
-  openDb: (folder: string) => Promise<Db>;
+  openDb: (folder: string) => Promise<LevelDatabase>;
   /** Probes the disk, and throws if it is not writable. */
   tryDisk: (folder: string) => Promise<void>;
 }
@@ -94,28 +105,31 @@ export interface StoreDeps {
 export async function openStore(folder: string, deps: Partial<StoreDeps> = {}): Promise<Store> {
   const openDb = deps.openDb ?? openLevel;
   // Verify the store against its seal before removing the seal.
-  refuseDamaged(folder);
-  unsealStore(folder);
+  assertStoreIntact(folder);
+  removeStoreChecksumFile(folder);
   const db = await openDb(folder);
   // Another process may have closed and sealed the store in the meantime.
-  unsealStore(folder);
+  removeStoreChecksumFile(folder);
   return new LevelStore(folder, { openDb, tryDisk: deps.tryDisk ?? tryDisk }, db);
 }
 
 /** Checks and opens stores. A program can be given another implementation. */
-export interface Stores {
-  refuseDamaged(folder: string, options?: FindOptions): void;
+export interface StoreFactory {
+  refuseDamaged(folder: string, options?: StoreCheckOptions): void;
   open(folder: string): Promise<Store>;
 }
 
-export const levelStores: Stores = { refuseDamaged, open: (folder) => openStore(folder) };
+export const levelStoreFactory: StoreFactory = {
+  refuseDamaged: assertStoreIntact,
+  open: (folder) => openStore(folder),
+};
 
 class LevelStore implements Store {
   private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
   private readonly batches = new Listeners<BatchEvent>();
-  private readonly marks = new BatchMarks(systemRandom);
+  private readonly marks = new BatchMarkerGenerator(systemRandom);
   private readonly iterators = new Set<{ close(): Promise<void> }>();
   private readonly snapshots = new Set<StoreSnapshot>();
   private isReopenDue = false;
@@ -129,14 +143,14 @@ class LevelStore implements Store {
   constructor(
     private readonly folder: string,
     private readonly deps: StoreDeps,
-    private db: Db,
+    private db: LevelDatabase,
   ) {}
 
   async get(ns: string, key: string): Promise<Uint8Array | undefined> {
     for (;;) {
       const db = await this.readable();
       try {
-        return await db.get(ns + SEPARATOR + key);
+        return await db.get(ns + NAMESPACE_SEPARATOR + key);
       } catch (error) {
         if (!this.isReplaced(db)) throw await this.readError(db, error);
       }
@@ -146,15 +160,19 @@ class LevelStore implements Store {
   getSync(ns: string, key: string): Uint8Array | undefined {
     const { folder, db } = this;
     try {
-      return db.getSync(ns + SEPARATOR + key);
+      return db.getSync(ns + NAMESPACE_SEPARATOR + key);
     } catch (cause) {
-      const reason = describeError(innermost(cause));
-      throw storeErrors(codeOf(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed', { folder, reason }, { cause });
+      const reason = describeError(getRootCause(cause));
+      throw storeErrors(
+        getLevelErrorCode(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed',
+        { folder, reason },
+        { cause },
+      );
     }
   }
 
-  async *iterate(ns: string, range: Range = {}): AsyncIterable<[string, Uint8Array]> {
-    const prefix = ns + SEPARATOR;
+  async *iterate(ns: string, range: StoreKeyRange = {}): AsyncIterable<[string, Uint8Array]> {
+    const prefix = ns + NAMESPACE_SEPARATOR;
     let { limit = -1 } = range;
     const reverse = range.reverse ?? false;
     let lower = range.gt !== undefined ? { gt: prefix + range.gt } : { gte: prefix + (range.gte ?? '') };
@@ -214,14 +232,14 @@ class LevelStore implements Store {
     if (this.reopening !== undefined || this.db.status !== 'open') {
       throw storeErrors('failed', { folder: this.folder, reason: 'it is not currently open' });
     }
-    const snapshot = snapshotOf(this.db, this.folder);
+    const snapshot = createStoreSnapshot(this.db, this.folder);
     this.snapshots.add(snapshot);
     return { next: snapshot.next, close: () => snapshot.close().finally(() => this.snapshots.delete(snapshot)) };
   }
 
   async compact(personalKeys: readonly string[]): Promise<void> {
     const db = await this.readable();
-    const outerRows = OUTER_NAMESPACES.map((ns) => ({ ns, key: '' }));
+    const outerRows = COMPACTION_BOUNDARY_NAMESPACES.map((ns) => ({ ns, key: '' }));
     // The first pass moves all rows to the deepest level, and the second rewrites that level.
     for (const pass of [compactTables, compactTables, unlinkReplacedTables]) {
       // This write also detects a failure of the previous pass, which LevelDB reports in no other way.
@@ -230,7 +248,7 @@ class LevelStore implements Store {
       await pass(db);
     }
     // `getSync` fails during a reopening, so the database is reopened only if that removes something.
-    this.isReopenDue = await quotesKeysOf(this.folder, personalKeys);
+    this.isReopenDue = await hasKeysInMetadataFiles(this.folder, personalKeys);
     await this.commit(outerRows.map((row) => ({ ...row, delete: true })));
     await removeOldInfoLog(this.folder);
   }
@@ -245,7 +263,7 @@ class LevelStore implements Store {
     this.closed = true;
     await this.flushing;
     await this.db.close();
-    if (!this.broken) sealStore(this.folder);
+    if (!this.broken) writeStoreChecksumFile(this.folder);
   }
 
   private async flush(): Promise<void> {
@@ -275,12 +293,12 @@ class LevelStore implements Store {
     try {
       if (this.broken || this.isReopenDue) await this.reopen();
     } catch (cause) {
-      return writeError(this.folder, cause);
+      return toStoreWriteError(this.folder, cause);
     }
     try {
       const batch: LevelOp[] = [];
       for (const { ops } of group) for (const op of ops) batch.push(toLevelOp(op));
-      batch.push(toLevelOp({ ns: MARK.ns, key: MARK.key, value: mark }));
+      batch.push(toLevelOp({ ns: BATCH_MARKER_ROW.ns, key: BATCH_MARKER_ROW.key, value: mark }));
       await this.db.batch<string, Uint8Array | string>(batch, { sync: true });
       return undefined;
     } catch (cause) {
@@ -292,19 +310,19 @@ class LevelStore implements Store {
   /** Determines the fate of a batch whose write failed. Returns undefined if it was saved nevertheless. */
   private async resolveFailedWrite(mark: string, cause: unknown): Promise<Error | undefined> {
     const { folder } = this;
-    const unknown = () => storeErrors('unknown', { folder, reason: describeError(innermost(cause)) }, { cause });
+    const unknown = () => storeErrors('unknown', { folder, reason: describeError(getRootCause(cause)) }, { cause });
     try {
       await this.reopen();
     } catch {
       try {
-        return isInLog(folder, mark) ? unknown() : writeError(folder, cause);
+        return isBatchInWriteAheadLog(folder, mark) ? unknown() : toStoreWriteError(folder, cause);
       } catch {
         return unknown();
       }
     }
     try {
-      const last = await this.db.get(MARK.ns + SEPARATOR + MARK.key);
-      return last !== undefined && Buffer.from(last).toString() === mark ? undefined : writeError(folder, cause);
+      const last = await this.db.get(BATCH_MARKER_ROW.ns + NAMESPACE_SEPARATOR + BATCH_MARKER_ROW.key);
+      return last !== undefined && Buffer.from(last).toString() === mark ? undefined : toStoreWriteError(folder, cause);
     } catch {
       return unknown();
     }
@@ -338,32 +356,32 @@ class LevelStore implements Store {
   }
 
   /** Returns the database, after waiting for any reopening. If that failed, reads from it will throw. */
-  private async readable(): Promise<Db> {
+  private async readable(): Promise<LevelDatabase> {
     while (this.reopening !== undefined) await this.reopening;
     return this.db;
   }
 
-  private async readError(db: Db, error: unknown): Promise<unknown> {
+  private async readError(db: LevelDatabase, error: unknown): Promise<unknown> {
     const { folder } = this;
     if (this.closed || db.status === 'open') {
-      if (codeOf(error) !== 'LEVEL_CORRUPTION') return error;
+      if (getLevelErrorCode(error) !== 'LEVEL_CORRUPTION') return error;
       this.damage ??= describeDamage(folder);
-      const reason = (await this.damage) ?? describeError(innermost(error as Error));
+      const reason = (await this.damage) ?? describeError(getRootCause(error as Error));
       return storeErrors('damaged', { folder, reason }, { cause: error });
     }
     return storeErrors('failed', { folder, reason: 'it could not be reopened' }, { cause: error });
   }
 
-  private isReplaced(db: Db): boolean {
+  private isReplaced(db: LevelDatabase): boolean {
     return this.reopening !== undefined || this.db !== db;
   }
 }
 
 /** Scans all tables for damage, yielding to the event loop after each. */
 async function describeDamage(folder: string): Promise<string | undefined> {
-  for (const damage of damagedTables(folder, Number.POSITIVE_INFINITY)) {
+  for (const damage of scanTablesForDamage(folder, Number.POSITIVE_INFINITY)) {
     if (damage !== undefined) return damage;
-    await nextTurn();
+    await yieldToEventLoop();
   }
   return undefined;
 }
@@ -385,7 +403,7 @@ async function tryDisk(folder: string): Promise<void> {
 }
 
 function toLevelOp(op: StoreOp): LevelOp {
-  const key = op.ns + SEPARATOR + op.key;
+  const key = op.ns + NAMESPACE_SEPARATOR + op.key;
   return 'delete' in op ? { type: 'del', key } : { type: 'put', key, value: op.value };
 }
 

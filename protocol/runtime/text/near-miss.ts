@@ -1,7 +1,7 @@
 /** "Did you mean" suggestions for misspelt names. */
 
 /** Returns the closest name within the given edit distance, which defaults to 2, or less for short names. */
-export function nearMiss(
+export function findClosestName(
   name: string,
   names: Iterable<string>,
   distanceMax = Math.min(2, Math.floor(name.length / 3)),

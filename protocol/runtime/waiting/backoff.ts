@@ -1,14 +1,14 @@
-export interface PauseBounds {
+export interface BackoffLimits {
   /** The initial delay, before any doubling. */
   firstMs: number;
   /** The maximum delay. */
   mostMs: number;
 }
 
-const DEFAULT_BACKOFF: PauseBounds = { firstMs: 250, mostMs: 15_000 };
+const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 250, mostMs: 15_000 };
 
 /** Returns an exponential back-off delay, which doubles with each failure up to `mostMs`. */
-export function pauseAfter(failures: number, { firstMs, mostMs }: PauseBounds): number {
+export function getExponentialDelayMs(failures: number, { firstMs, mostMs }: BackoffLimits): number {
   return Math.min(mostMs, firstMs * 2 ** Math.min(40, failures));
 }
 
@@ -16,5 +16,5 @@ export function pauseAfter(failures: number, { firstMs, mostMs }: PauseBounds): 
  * Returns a back-off delay of 250 ms to 15 s. `jitter`, from 0 to 1, scales it to 50–100 % so that retries spread out.
  */
 export function backoffMs(failures: number, jitter: number): number {
-  return Math.round(pauseAfter(failures, DEFAULT_BACKOFF) * (0.5 + jitter / 2));
+  return Math.round(getExponentialDelayMs(failures, DEFAULT_BACKOFF) * (0.5 + jitter / 2));
 }

@@ -69,7 +69,11 @@ export async function waitAtMost(clock: Clock, ms: number, work: Promise<unknown
 }
 
 /** Settles like `work`, but rejects as soon as the signal aborts. The work itself is not cancelled. */
-export function orAborted<T>(work: Promise<T>, signal: AbortSignal, error = (): unknown => signal.reason): Promise<T> {
+export function raceWithAbortSignal<T>(
+  work: Promise<T>,
+  signal: AbortSignal,
+  error = (): unknown => signal.reason,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const onAbort = () => reject(error());
     if (signal.aborted) onAbort();

@@ -1,7 +1,7 @@
 /** Lets a loop sleep until it is woken or a delay has passed. A wake-up between two waits is not lost. */
 import type { Cancel, Clock } from '../clock.js';
 
-export class Wakeup {
+export class WakeupSignal {
   private pending = false;
   private release: (() => void) | undefined;
 

@@ -2,9 +2,9 @@
 
 import { availableParallelism } from 'node:os';
 import { DemoNetwork } from '../../../bin/demo/network.js';
-import { endAllPrograms } from '../../../bin/demo/processes.js';
+import { killAllPrograms } from '../../../bin/demo/processes.js';
 import { type Cancel, sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { until } from '../transfer/programs.js';
 import { type Cluster, Sightings } from './cluster.js';
 
@@ -35,7 +35,7 @@ export class Ours implements Cluster {
   async start(count: number): Promise<void> {
     await this.network.startCoordinator();
     this.members.push(...Array.from({ length: count }, (_, index) => `Institution ${index}`));
-    const places = new Limit(availableParallelism());
+    const places = new Semaphore(availableParallelism());
     const starts = this.members.map((name, index) =>
       places.run(async () => {
         this.interrupted.throwIfAborted();
@@ -79,7 +79,7 @@ export class Ours implements Cluster {
 
   async stop(): Promise<void> {
     for (const member of this.members) this.unwatch(member);
-    await endAllPrograms();
+    await killAllPrograms();
   }
 
   private get running(): string[] {

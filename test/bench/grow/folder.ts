@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import { Passwords } from '../../../node/accounts/auth/passwords.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
@@ -14,7 +14,7 @@ import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 
 /** A user and her current history. */
 export interface Owner {
@@ -78,7 +78,7 @@ export class Maker {
     const history = ids.next();
     const cookie = `galaxysession=${accounts.sessions.issue(account).token}`;
     const owner: Owner = { account, history, cookie, datasets: [] };
-    let drafts: Draft[] = [
+    let drafts: DraftEntry[] = [
       { type: 'account.created', payload: { id: account, ...names, createdAt } },
       { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt } },
       { type: 'account.updated', payload: { id: account, currentHistory: history } },
@@ -115,14 +115,14 @@ export class Maker {
   }
 
   /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
-  private endedJob({ history, datasets }: Owner, names: readonly string[]): Draft[] {
+  private endedJob({ history, datasets }: Owner, names: readonly string[]): DraftEntry[] {
     const id = this.core.ids.next();
     const at = earlier.now();
     const input = datasets.at(-1);
     const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
     const params = { input: { src: 'hda', id: input ?? null }, lineNum: 5 };
-    const outputs = Object.fromEntries(names.map((name) => [name, derivedId(id, name)]));
-    const created = Object.entries(outputs).map(([output, dataset]): Draft => {
+    const outputs = Object.fromEntries(names.map((name) => [name, deriveEntityId(id, name)]));
+    const created = Object.entries(outputs).map(([output, dataset]): DraftEntry => {
       const hid = datasets.push(dataset);
       const names = { name: `Select first on data ${hid - 1}`, extension: 'tabular', uuid: `${id}-${output}` };
       return {

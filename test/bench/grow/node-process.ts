@@ -1,6 +1,6 @@
 /** A node that is started on a folder, and what Linux tells about its process. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { COLLECT_AFTER_MS } from '../../../protocol/ops/usage/usage.js';
+import { USAGE_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { runProgram } from '../../support/processes.js';
 import { startArguments } from '../../support/stand-alone.js';
@@ -84,7 +84,7 @@ export function memoryMb({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): number {
 
 /** For a node that has just started. Its usage tables begin their work some seconds later, and that is waited for too. */
 export async function untilQuiet(node: Measured): Promise<void> {
-  await sleep(systemClock, COLLECT_AFTER_MS, node.signal);
+  await sleep(systemClock, USAGE_COLLECT_DELAY_MS, node.signal);
   await untilAtRest(node);
 }
 

@@ -3,12 +3,12 @@
  * moved. The other members are keys that sign announcements, and the host connects at once and opens no streams.
  */
 
-import { servingDomains } from '../../../node/network/replication/holders.js';
-import { likelyHolders } from '../../../node/network/replication/placement.js';
-import { Detection } from '../../../node/peers/detection.js';
+import { createServingDomainLookup } from '../../../node/network/replication/holders.js';
+import { rankLikelyHolders } from '../../../node/network/replication/placement.js';
+import { FailureDetectionService } from '../../../node/peers/detection.js';
 import { PeerBook } from '../../../node/peers/peer-book.js';
-import { encodeChange, issueAnnouncement } from '../../../protocol/membership/announcement.js';
-import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { encodeMembershipGossip, issueAnnouncement } from '../../../protocol/membership/announcement.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../../protocol/runtime/p2p/host.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -32,7 +32,7 @@ export interface Said {
 
 export class OneNode {
   readonly book: PeerBook;
-  private readonly detection: Detection;
+  private readonly detection: FailureDetectionService;
   private sequence = 0;
   hear: (said: Said) => void = () => {};
 
@@ -94,16 +94,16 @@ export class OneNode {
       }),
     });
     const { contacts } = this.book;
-    this.detection = new Detection(
+    this.detection = new FailureDetectionService(
       { host, signer: self, members, contacts, clock, random, log, saying: () => SAYING },
       { network },
     );
     // What replication asks of the book: log partners at each change, and their domains for each second's report.
     let partners: string[] = [];
     this.book.onChange(() => {
-      partners = likelyHolders(self.peerId, this.book.list(), 2).map(({ peer }) => peer);
+      partners = rankLikelyHolders(self.peerId, this.book.list(), 2).map(({ peer }) => peer);
     });
-    clock.every(1000, () => partners.map(servingDomains(this.book)));
+    clock.every(1000, () => partners.map(createServingDomainLookup(this.book)));
   }
 
   /** New announcements of so many members, one after the other. */
@@ -112,13 +112,13 @@ export class OneNode {
       const sequence = ++this.sequence;
       const key = this.others[sequence % this.others.length] as NodeKey;
       const announcement = issueAnnouncement(key, { network, ...SAYING, refutation: 0, sequence });
-      return { from: key.peerId, bytes: encodeChange({ announcement }) };
+      return { from: key.peerId, bytes: encodeMembershipGossip({ announcement }) };
     });
   }
 
   async pass(ms: number): Promise<void> {
     this.clock.advance(ms);
-    await nextTurn();
+    await yieldToEventLoop();
   }
 
   async stop(): Promise<void> {

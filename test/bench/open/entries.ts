@@ -2,8 +2,8 @@
  * What an account holds that was used for years: histories of some fifty jobs, most of them of one or two outputs, of which
  * users rename, tag and delete some. The same seed makes the same entries.
  */
-import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { derivedId } from '../../../protocol/wire/ids.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { Seeded } from '../tools/seeded.js';
 
 const JOBS_PER_HISTORY = 50;
@@ -13,7 +13,7 @@ const WORDS = ['control', 'treated', 'day 3', 'replicate', 'trimmed', 'mapped', 
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
 const BEGUN = Date.UTC(2024, 1, 1);
 
-export function* longUsedAccount(account: string, options: { seed: number; entries: number }): Generator<Draft> {
+export function* longUsedAccount(account: string, options: { seed: number; entries: number }): Generator<DraftEntry> {
   let left = options.entries;
   for (const draft of endless(account, new Seeded(options.seed))) {
     if (left-- <= 0) return;
@@ -21,7 +21,7 @@ export function* longUsedAccount(account: string, options: { seed: number; entri
   }
 }
 
-function* endless(account: string, chance: Seeded): Generator<Draft> {
+function* endless(account: string, chance: Seeded): Generator<DraftEntry> {
   let at = BEGUN;
   let ids = 0;
   const id = () => ((BigInt(at - Date.UTC(2024, 0, 1)) << 23n) | BigInt(++ids % 32)).toString(16).padStart(16, '0');
@@ -39,7 +39,7 @@ function* endless(account: string, chance: Seeded): Generator<Draft> {
       const job = id();
       const tool = chance.pick(TOOLS);
       const names = chance.next() < 0.6 ? ['out_file1'] : ['out_file1', 'log'];
-      const outputs = Object.fromEntries(names.map((name) => [name, derivedId(job, name)]));
+      const outputs = Object.fromEntries(names.map((name) => [name, deriveEntityId(job, name)]));
       const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
       const params = {
         input: { src: 'hda', id: input ?? null },

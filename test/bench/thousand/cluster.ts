@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DemoNetwork } from '../../../bin/demo/network.js';
-import { endAllPrograms } from '../../../bin/demo/processes.js';
+import { killAllPrograms } from '../../../bin/demo/processes.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { childrenByParent, peakOf } from '../transfer/programs.js';
 
@@ -46,7 +46,7 @@ export class Cluster {
   static async run<T>(signal: AbortSignal, work: (cluster: Cluster) => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-thousand-'));
-    const interrupt = () => void endAllPrograms();
+    const interrupt = () => void killAllPrograms();
     signal.addEventListener('abort', interrupt);
     try {
       await mkdir(join(folder, 'tools'));
@@ -66,7 +66,7 @@ export class Cluster {
       throw signal.aborted ? signal.reason : error;
     } finally {
       signal.removeEventListener('abort', interrupt);
-      await endAllPrograms();
+      await killAllPrograms();
       // A run that outlives its node may still write its last file.
       await rm(folder, { recursive: true, force: true, maxRetries: 5 });
     }

@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { Dict, Float, TemplateObject, Tuple, type Value } from '../../../node/toolbox/cheetah/values.js';
+import { Dict, Float, type PyValue, TemplateObject, Tuple } from '../../../node/toolbox/cheetah/values.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { Running } from '../transfer/programs.js';
 
@@ -61,11 +61,11 @@ const ATTRIBUTES = [
 const DEPTH_MAX = 6;
 
 /** A template's names as JSON. `words`: those in the template's text; only they can be asked for as types. */
-export function shared(names: ReadonlyMap<string, Value>, words: readonly string[]): Record<string, unknown> {
+export function shared(names: ReadonlyMap<string, PyValue>, words: readonly string[]): Record<string, unknown> {
   return Object.fromEntries([...names].map(([name, value]) => [name, crossing(value, words, 0)]));
 }
 
-function crossing(value: Value, words: readonly string[], depth: number): unknown {
+function crossing(value: PyValue, words: readonly string[], depth: number): unknown {
   if (value === null || typeof value === 'boolean' || typeof value === 'number' || typeof value === 'string')
     return value;
   if (value instanceof Float) return value.value;

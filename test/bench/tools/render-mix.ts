@@ -3,7 +3,7 @@
  * filled. A tool's defaults are taken where it has any.
  */
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
-import type { Value } from '../../../node/toolbox/cheetah/values.js';
+import type { PyValue } from '../../../node/toolbox/cheetah/values.js';
 import type { LoadedTool } from '../../../node/toolbox/loaded.js';
 import { prepareCommand } from '../../../node/toolbox/rendering/command.js';
 import type {
@@ -26,7 +26,7 @@ export interface MixedJob {
   tool: LoadedTool;
   job: ExpandedJob;
   context: ToolContext;
-  names: ReadonlyMap<string, Value>;
+  names: ReadonlyMap<string, PyValue>;
   rendered: string;
   /** All that a job needs: names, outputs, configuration files and command. */
   prepare(): void;
@@ -67,7 +67,7 @@ function mixedJob(toolbox: Toolbox, tool: LoadedTool): MixedJob {
     outputPath: (output: string) => `${WORK}/outputs/${output}`,
     workFolder: WORK,
   };
-  let names: ReadonlyMap<string, Value> = new Map();
+  let names: ReadonlyMap<string, PyValue> = new Map();
   // The names are what prepareCommand gives to the template: taken where it does.
   const listening = new Proxy(tool, {
     get: (target, key) => {
@@ -77,7 +77,7 @@ function mixedJob(toolbox: Toolbox, tool: LoadedTool): MixedJob {
       return {
         ...target.command,
         template: {
-          render: (given: ReadonlyMap<string, Value>) => {
+          render: (given: ReadonlyMap<string, PyValue>) => {
             names = new Map(given);
             return template.render(given);
           },

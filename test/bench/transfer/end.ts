@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import { BLOBS_PER_PUSH, BYTES_PER_PUSH } from '../../../node/network/replication/pushes.js';
 import type { BlobFile, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
-import { FastLane } from '../../../protocol/blobs/fast-lane.js';
+import { FastTransferChannel } from '../../../protocol/blobs/fast-lane.js';
 import { BlobFetcher, type BlobSource } from '../../../protocol/blobs/fetch.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
-import { systemClock as clock, deadline } from '../../../protocol/runtime/clock.js';
+import { systemClock as clock, createTimeoutSignal } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
@@ -46,7 +46,7 @@ const CONNECT_MS = 15_000;
 const TAKEN_AT_ONCE = 64;
 
 class End implements EndCalls {
-  private opened: { host: Host; fastLane: FastLane; store: Store; blobs: BlobStore } | undefined;
+  private opened: { host: Host; fastLane: FastTransferChannel; store: Store; blobs: BlobStore } | undefined;
   private line: Throttle | undefined;
 
   async open(folder: string) {
@@ -63,7 +63,7 @@ class End implements EndCalls {
       { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
     );
     const access = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
-    const fastLane = new FastLane({ host, clock, random, log });
+    const fastLane = new FastTransferChannel({ host, clock, random, log });
     await serveBlobs({ host, fastLane, blobs: this.limited(blobs), access, clock, log }, { storeId: key.peerId });
     this.opened = { host, fastLane, store, blobs };
     return { peer: host.peerId, addresses: host.addresses() };
@@ -86,7 +86,7 @@ class End implements EndCalls {
   }
 
   async connect(peer: string, addresses: string[]): Promise<void> {
-    await this.parts().host.connect(peer, addresses, deadline(CONNECT_MS));
+    await this.parts().host.connect(peer, addresses, createTimeoutSignal(CONNECT_MS));
   }
 
   async push(peer: string): Promise<{ ms: number }> {

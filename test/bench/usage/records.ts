@@ -1,12 +1,17 @@
 /** Made-up usage records, as a large network would have them: a few tools and users make most of the jobs. */
-import { type Change, dayOf, type RowOf, type TableName } from '../../../protocol/ops/usage/tables.js';
+import {
+  type TableName,
+  toUtcDateString,
+  type UsageRow,
+  type UsageRowChange,
+} from '../../../protocol/ops/usage/tables.js';
 
 const USERS = 20_000;
 const TOOLS = 2000;
 const NODES = 50;
 const FAILURES = ['tool', 'memory', 'time', 'signal', 'disk', 'other'];
 
-function change<T extends TableName>(table: T, row: RowOf<T>): Change {
+function change<T extends TableName>(table: T, row: UsageRow<T>): UsageRowChange {
   return Object.assign(row, { table });
 }
 
@@ -26,7 +31,7 @@ function hex(number: number, digits: number): string {
 }
 
 /** The same number gives the same record. */
-export function recordOf(number: number, at: number): Change {
+export function recordOf(number: number, at: number): UsageRowChange {
   let seed = mixed(number);
   const chance = () => {
     seed = mixed(seed + 1);
@@ -34,7 +39,7 @@ export function recordOf(number: number, at: number): Change {
   };
   const skewed = (count: number) => Math.floor(chance() ** 3 * count);
   const size = () => Math.floor(10 ** (2 + 7 * chance()));
-  const [id, day, user_id] = [hex(number, 20), dayOf(at), hex(skewed(USERS), 12)];
+  const [id, day, user_id] = [hex(number, 20), toUtcDateString(at), hex(skewed(USERS), 12)];
   const kind = number % 500;
   if (kind === 0) return change('accounts', { id, day, user_id, event: 'made', happened_at: at, is_visitor: false });
   if (kind < 10) {

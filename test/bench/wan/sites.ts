@@ -7,8 +7,8 @@ import type { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DemoNetwork } from '../../../bin/demo/network.js';
-import { endAllPrograms } from '../../../bin/demo/processes.js';
-import { Visitor } from '../../../bin/demo/visitor.js';
+import { killAllPrograms } from '../../../bin/demo/processes.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { callControl } from '../../../protocol/runtime/control.js';
 import { Machines } from '../../support/machines/machines.js';
 import { STEP_MS } from '../small-network.js';
@@ -29,8 +29,8 @@ const NODE_OPTIONS = ['replication.copies=1', 'replication.busyBytesPerSecond=nu
 
 export class Sites {
   /** The user, at the network's address and at the far node's own. */
-  readonly proxied: Visitor;
-  readonly direct: Visitor;
+  readonly proxied: SimulatedUser;
+  readonly direct: SimulatedUser;
   private readonly network: DemoNetwork;
   private readonly programs: Running[] = [];
 
@@ -41,8 +41,8 @@ export class Sites {
     readonly agent: Agent,
     nearPackage: string | undefined,
   ) {
-    this.proxied = new Visitor('', { agent, timeoutMs: STEP_MS });
-    this.direct = new Visitor('', { agent, timeoutMs: STEP_MS });
+    this.proxied = new SimulatedUser('', { agent, timeoutMs: STEP_MS });
+    this.direct = new SimulatedUser('', { agent, timeoutMs: STEP_MS });
     this.network = new DemoNetwork({
       folder,
       logLevel: 'info',
@@ -62,7 +62,7 @@ export class Sites {
       throw new Error(`${obstacle}. Run it as root, with iproute2, nftables, python3 and rsync`);
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-wan-'));
     const machines = new Machines(folder);
-    const interrupt = () => void endAllPrograms();
+    const interrupt = () => void killAllPrograms();
     signal.addEventListener('abort', interrupt);
     let sites: Sites | undefined;
     try {
@@ -76,7 +76,7 @@ export class Sites {
     } finally {
       signal.removeEventListener('abort', interrupt);
       sites?.agent.destroy();
-      await Promise.all([endAllPrograms(), ...(sites?.programs ?? []).map((program) => program.stop())]);
+      await Promise.all([killAllPrograms(), ...(sites?.programs ?? []).map((program) => program.stop())]);
       machines.remove();
       await rm(folder, { recursive: true, force: true });
     }

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
-import { elements, parseXml, textOf, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
+import { childElements, elementText, parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { COUNTS, FEATURES, type Feature, LEFT_OUT, WITHIN } from '../../bench/tools/counts.js';
 import { generate, share, writeGenerated } from '../../bench/tools/generate.js';
@@ -16,12 +16,12 @@ const COUNT = 900;
 const generated = generate(COUNT, 1);
 const commands = generated.tools.map(({ text, path }) => {
   const root = parseXml(text, path);
-  return { root, template: textOf(elements(root, 'command')[0]) };
+  return { root, template: elementText(childElements(root, 'command')[0]) };
 });
 const using = (pattern: RegExp) => commands.filter(({ template }) => pattern.test(template)).length;
 
 function descendants(root: XmlElement, name: string): XmlElement[] {
-  return elements(root).flatMap((child) => [...(child.name === name ? [child] : []), ...descendants(child, name)]);
+  return childElements(root).flatMap((child) => [...(child.name === name ? [child] : []), ...descendants(child, name)]);
 }
 const having = (name: string, fits: (one: XmlElement) => boolean = () => true) =>
   commands.filter(({ root }) => descendants(root, name).some(fits)).length;
@@ -106,7 +106,7 @@ describe('the generated wrappers', () => {
     'have <%s> among their outputs as often as they say',
     (name) => {
       const found = commands.filter(({ root }) =>
-        elements(root, 'outputs').some((one) => descendants(one, name).length > 0),
+        childElements(root, 'outputs').some((one) => descendants(one, name).length > 0),
       );
       expect(found.length).toBe(share(COUNTS.outputs[name], COUNT));
     },

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
-import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { INVENTORY_ITEMS_MAX, INVENTORY_PAGE_MAX } from '../../../protocol/calls/handover.js';
 import { blob, DrainWorld, FREIBURG, LEAVER, MELBOURNE, rootOf } from '../../fixtures/coordinator/drain-world.js';
 
@@ -161,13 +161,13 @@ describe('an inventory on its way', () => {
     const world = await DrainWorld.create();
     await world.drains.announce(LEAVER, 1);
     // All but one page as if it had come: what counts is what stands on the disk.
-    const key = `${NAMESPACES.drains}\u0000${LEAVER}`;
+    const key = `${COORDINATOR_STORE_NAMESPACES.drains}\u0000${LEAVER}`;
     const record = JSON.parse(Buffer.from(world.store.data.get(key) as Uint8Array).toString('utf8'));
     const page = (first: number) =>
       Array.from({ length: INVENTORY_PAGE_MAX }, (_, n) => blob(`b${String(first + n).padStart(8, '0')}`));
     const pages = INVENTORY_ITEMS_MAX / INVENTORY_PAGE_MAX;
     for (let n = 0; n < pages; n++) {
-      const at = `${NAMESPACES.inventories}\u0000${LEAVER}/${String(n).padStart(6, '0')}`;
+      const at = `${COORDINATOR_STORE_NAMESPACES.inventories}\u0000${LEAVER}/${String(n).padStart(6, '0')}`;
       world.store.data.set(at, Buffer.from(JSON.stringify(page(n * INVENTORY_PAGE_MAX))));
     }
     const whole = { ...record, pages, complete: true, root: 'ab'.repeat(32), blobs: INVENTORY_ITEMS_MAX, bytes: 1 };
@@ -177,12 +177,12 @@ describe('an inventory on its way', () => {
     let now = 0;
     const read = world.store.get.bind(world.store);
     world.store.get = async (ns, name) => {
-      if (ns === NAMESPACES.inventories) most = Math.max(most, ++now);
+      if (ns === COORDINATOR_STORE_NAMESPACES.inventories) most = Math.max(most, ++now);
       return read(ns, name);
     };
     const write = world.store.commit.bind(world.store);
     world.store.commit = async (ops) => {
-      if (ops.some(({ ns }) => ns === NAMESPACES.comparisons)) now -= 1;
+      if (ops.some(({ ns }) => ns === COORDINATOR_STORE_NAMESPACES.comparisons)) now -= 1;
       return write(ops);
     };
     const { repository } = { repository: { has: () => true } as unknown as Set<string> };
@@ -202,7 +202,7 @@ describe('an inventory on its way', () => {
   it('of more is refused by name', async () => {
     const world = await DrainWorld.create();
     await world.drains.announce(LEAVER, 1);
-    const key = `${NAMESPACES.drains}\u0000${LEAVER}`;
+    const key = `${COORDINATOR_STORE_NAMESPACES.drains}\u0000${LEAVER}`;
     await world.drains.addPage(LEAVER, 0, [blob('a')], false);
     expect(world.store.data.has(key)).toBe(true);
     const many = { length: INVENTORY_ITEMS_MAX, at: () => blob('z'), [Symbol.iterator]: () => [].values() };

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
 import { directoryCalls } from '../../../protocol/calls/directory.js';
 import { handoverCalls } from '../../../protocol/calls/handover.js';
 import { membersCall } from '../../../protocol/calls/members.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { call } from '../../../protocol/wire/rpc.js';
+import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
   eventually,
   joinPeer,
@@ -156,32 +156,32 @@ describe('a coordinator on loopback', () => {
   it('keeps names unique over nodes, gives leases to the home alone, and remembers all of it', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
     const at = (peer: TestPeer) => [peer.host, peer.joined.coordinator] as const;
-    const claimed = await call(...at(uppsala), directoryCalls.claim, claimOf(1));
+    const claimed = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(1));
     expect(checkLease(claimed.lease, { coordinator: coordinator.key.peerId })).toMatchObject({
       account: claimOf(1).account,
       node: uppsala.key.peerId,
       epoch: claimed.account.epoch,
     });
     await expect(
-      call(...at(freiburg), directoryCalls.claim, { ...claimOf(2), email: 'USER1@example.org' }),
+      callPeer(...at(freiburg), directoryCalls.claim, { ...claimOf(2), email: 'USER1@example.org' }),
     ).rejects.toMatchObject({ code: 'directory/email-taken' });
-    const seen = await call(...at(freiburg), directoryCalls.find, { login: 'User1' });
+    const seen = await callPeer(...at(freiburg), directoryCalls.find, { login: 'User1' });
     expect(seen.account).toMatchObject({ home: uppsala.key.peerId, passwordHash: '' });
     const change = { account: claimOf(1).account, change: { username: 'other' } };
-    await expect(call(...at(freiburg), directoryCalls.update, change)).rejects.toMatchObject({
+    await expect(callPeer(...at(freiburg), directoryCalls.update, change)).rejects.toMatchObject({
       code: 'directory/not-home',
     });
-    const mine = await call(...at(uppsala), directoryCalls.leases, {});
+    const mine = await callPeer(...at(uppsala), directoryCalls.leases, {});
     expect(mine.leases.map(({ account }) => account)).toEqual([claimOf(1).account]);
-    expect((await call(...at(freiburg), directoryCalls.leases, {})).leases).toEqual([]);
+    expect((await callPeer(...at(freiburg), directoryCalls.leases, {})).leases).toEqual([]);
 
     await coordinator.stop();
     coordinator = await startCoordinator(folder.path);
     const addresses = coordinator.addresses().network;
     await uppsala.host.connect(coordinator.key.peerId, addresses, AbortSignal.timeout(HANG_MS));
-    const after = await call(...at(uppsala), directoryCalls.byId, { account: claimOf(1).account });
+    const after = await callPeer(...at(uppsala), directoryCalls.byId, { account: claimOf(1).account });
     expect(after.account).toMatchObject({ epoch: claimed.account.epoch, email: 'user1@example.org' });
-    const next = await call(...at(uppsala), directoryCalls.claim, claimOf(3));
+    const next = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(3));
     expect(next.account.epoch).toBeGreaterThan(claimed.account.epoch);
   });
 
@@ -190,9 +190,9 @@ describe('a coordinator on loopback', () => {
     const [leaver] = [await serve(uppsala), await serve(freiburg)];
     await eventually(() => row(freiburg)?.state === 'serving');
     const ask = [uppsala.host, coordinator.key.peerId] as const;
-    await call(...ask, directoryCalls.claim, claimOf(1));
-    await call(...ask, handoverCalls.announce, { acceptCopies: 1 });
-    await call(...ask, handoverCalls.rehome, { account: claimOf(1).account });
+    await callPeer(...ask, directoryCalls.claim, claimOf(1));
+    await callPeer(...ask, handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...ask, handoverCalls.rehome, { account: claimOf(1).account });
     type Told = { kind: string; id: number; do: { what: string } };
     const seals = () =>
       (leaver.received as Told[]).filter(({ kind, do: what }) => kind === 'command' && what.what === 'seal');
@@ -207,7 +207,7 @@ describe('a coordinator on loopback', () => {
       expect(text, path).toContain('could not be made to give up an account: store/full');
       expect(text, path).not.toContain(claimOf(1).account);
     }
-    expect(peerTable(coordinator.peers()).join('\n')).toContain('Problem at Uppsala: it could not be made');
+    expect(formatPeerTable(coordinator.peers()).join('\n')).toContain('Problem at Uppsala: it could not be made');
     await eventually(() => seals().length === 2);
     await leaver.channel.send({ kind: 'done', command: seals()[1]?.id as number });
     await eventually(() => row(uppsala)?.problem === null);
@@ -216,9 +216,9 @@ describe('a coordinator on loopback', () => {
   it('hands the member list to whoever has another one', async () => {
     const [uppsala] = [await join('Uppsala'), await join('Freiburg')];
     const none = { digest: '0'.repeat(64), members: 0, revocation: 0 };
-    const got = await call(uppsala.host, uppsala.joined.coordinator, membersCall, { version: none });
+    const got = await callPeer(uppsala.host, uppsala.joined.coordinator, membersCall, { version: none });
     expect(got.tokens).toHaveLength(2);
-    const same = await call(uppsala.host, uppsala.joined.coordinator, membersCall, { version: got.version });
+    const same = await callPeer(uppsala.host, uppsala.joined.coordinator, membersCall, { version: got.version });
     expect(same.tokens).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
 import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
@@ -9,11 +9,11 @@ import { merkleRoot } from '../../../protocol/blobs/inventory.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { directoryCalls } from '../../../protocol/calls/directory.js';
-import { handoverCalls, type InventoryItem, inventoryLine } from '../../../protocol/calls/handover.js';
+import { formatInventoryLine, handoverCalls, type InventoryItem } from '../../../protocol/calls/handover.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { call } from '../../../protocol/wire/rpc.js';
+import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
   eventually,
   joinPeer,
@@ -76,10 +76,10 @@ describe('a drain, as the coordinator judges it', () => {
     for await (const { blob, size } of node.blobs.list()) items.push({ kind: 'blob', id: blob, bytes: size });
     return items;
   };
-  const rootOf = (items: InventoryItem[]) => Buffer.from(merkleRoot(items.map(inventoryLine))).toString('hex');
+  const rootOf = (items: InventoryItem[]) => Buffer.from(merkleRoot(items.map(formatInventoryLine))).toString('hex');
   const send = async (node: Node, items: InventoryItem[]) => {
-    await call(...ask(node), handoverCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
-    await call(...ask(node), handoverCalls.inventory, { page: 1, items: items.slice(1), last: true });
+    await callPeer(...ask(node), handoverCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
+    await callPeer(...ask(node), handoverCalls.inventory, { page: 1, items: items.slice(1), last: true });
     return compared(node, items);
   };
   let round = 0;
@@ -88,11 +88,11 @@ describe('a drain, as the coordinator judges it', () => {
     const root = rootOf(items);
     round += 1;
     const { missing } = await eventually(async () => {
-      const answer = await call(...ask(node), handoverCalls.compare, { root, round });
+      const answer = await callPeer(...ask(node), handoverCalls.compare, { root, round });
       return answer.state === 'comparing' ? undefined : answer;
     });
     if (missing.objects > 0) return { receipt: null, unsafe: missing };
-    return { ...(await call(...ask(node), handoverCalls.receipt, { root })), unsafe: missing };
+    return { ...(await callPeer(...ask(node), handoverCalls.receipt, { root })), unsafe: missing };
   };
 
   beforeEach(async () => {
@@ -108,27 +108,27 @@ describe('a drain, as the coordinator judges it', () => {
 
   it('is refused while too few other institutions serve, unless the operator accepts that', async () => {
     const leaver = await addNode('Uppsala');
-    await expect(call(...ask(leaver), handoverCalls.announce, {})).rejects.toMatchObject({
+    await expect(callPeer(...ask(leaver), handoverCalls.announce, {})).rejects.toMatchObject({
       code: 'handover/too-few-domains',
       data: { domains: 1, copies: 2 },
     });
-    const accepted = await call(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    const accepted = await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
     expect(accepted).toEqual({ copies: 1, domains: 1, accounts: 0 });
   });
 
   it('leaves accounts with a node that has just said that it goes away, and gives it no others', async () => {
     const [leaver] = [await addNode('Uppsala'), await addNode('Freiburg')];
     const claim = { account: ACCOUNT, email: 'a@example.org', username: 'a', passwordHash: HASH };
-    await call(...ask(leaver), directoryCalls.claim, claim);
-    await call(...ask(leaver), handoverCalls.away, { forMs: 60_000 });
-    const located = await call(...ask(leaver), directoryCalls.locate, { account: ACCOUNT });
+    await callPeer(...ask(leaver), directoryCalls.claim, claim);
+    await callPeer(...ask(leaver), handoverCalls.away, { forMs: 60_000 });
+    const located = await callPeer(...ask(leaver), directoryCalls.locate, { account: ACCOUNT });
     expect(located).toMatchObject({ home: leaver.peer.key.peerId, serves: true });
     await expect(coordinator.rehome({ login: 'a' }, 'Uppsala')).rejects.toThrow(/goes away for a while/);
   });
 
   it('ends with a receipt only when every object has its copies, and the receipt says so verifiably', async () => {
     const [leaver, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    await call(...ask(leaver), directoryCalls.claim, {
+    await callPeer(...ask(leaver), directoryCalls.claim, {
       account: ACCOUNT,
       email: 'a@example.org',
       username: 'a',
@@ -138,24 +138,24 @@ describe('a drain, as the coordinator judges it', () => {
     for (const text of ['one', 'two', '']) await put(other, text);
     await copy(leaver, ids.slice(0, 1));
 
-    await expect(call(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT })).rejects.toMatchObject({
+    await expect(callPeer(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT })).rejects.toMatchObject({
       code: 'handover/not-draining',
     });
-    expect(await call(...ask(leaver), handoverCalls.announce, {})).toEqual({ copies: 2, domains: 2, accounts: 1 });
+    expect(await callPeer(...ask(leaver), handoverCalls.announce, {})).toEqual({ copies: 2, domains: 2, accounts: 1 });
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
     const items = await inventoryOf(leaver);
     await expect(send(leaver, items)).rejects.toMatchObject({ code: 'handover/accounts-left' });
-    const moved = await call(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT });
+    const moved = await callPeer(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT });
     expect(moved).toMatchObject({ home: other.peer.key.peerId, name: 'Freiburg' });
-    expect(await call(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT })).toMatchObject({
+    expect(await callPeer(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT })).toMatchObject({
       epoch: moved.epoch,
     });
     await eventually(() => JSON.stringify(leaver.line.received).includes('"seal"'));
     await eventually(() => JSON.stringify(other.line.received).includes('"adopt"'));
 
     // Freiburg's log is not served in this test, so the account has its one copy at the repository.
-    await call(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
-    await call(...ask(leaver), handoverCalls.announce, {});
+    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...ask(leaver), handoverCalls.announce, {});
     const lacking = await send(leaver, items);
     expect(lacking.receipt).toBeNull();
     expect(lacking.unsafe.objects).toBe(3);
@@ -163,7 +163,7 @@ describe('a drain, as the coordinator judges it', () => {
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
 
     await copy(leaver, ids);
-    await call(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
     const done = await send(leaver, items);
     expect(done.unsafe.objects).toBe(0);
     const text = done.receipt as string;
@@ -177,7 +177,7 @@ describe('a drain, as the coordinator judges it', () => {
     });
     expect(coordinator.peers().peers[0]?.state).toBe('drained');
     // Asked again after a lost answer: the same receipt.
-    expect((await call(...ask(leaver), handoverCalls.receipt, { root: rootOf(items) })).receipt).toBe(text);
+    expect((await callPeer(...ask(leaver), handoverCalls.receipt, { root: rootOf(items) })).receipt).toBe(text);
     for (const at of [0, text.indexOf('.') + 5, text.length - 3]) {
       const flipped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1);
       expect(() => verifyReceipt(flipped)).toThrow(expect.objectContaining({ code: 'handover/receipt-invalid' }));
@@ -187,22 +187,22 @@ describe('a drain, as the coordinator judges it', () => {
     await coordinator.stop();
     coordinator = await startCoordinator(join(folder.path, 'coordinator'));
     expect(coordinator.peers().peers[0]).toMatchObject({ state: 'drained', presence: 'left', receipt: '1' });
-    const table = peerTable(coordinator.peers());
+    const table = formatPeerTable(coordinator.peers());
     expect(table[0]).toContain('1 node and 1 that left');
     expect(table.find((line) => line.startsWith('Uppsala'))).toMatch(/drained \(receipt 1\)\s+left/);
     const listing = { ...coordinator.peers(), peers: [], leftBefore: 2 };
-    expect(peerTable(listing).at(-1)).toBe('2 that left over a month ago: galaxy-coordinator peers --all');
+    expect(formatPeerTable(listing).at(-1)).toBe('2 that left over a month ago: galaxy-coordinator peers --all');
   });
 
   it('gives the receipt for no other inventory: the node announces anew and is compared again', async () => {
     const leaver = await addNode('Uppsala');
     const ids = [await put(leaver, 'one')];
     await copy(leaver, ids);
-    await call(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
     const blobs = async () => (await inventoryOf(leaver)).filter(({ kind }) => kind === 'blob');
     const whole = async () => {
       const items = await blobs();
-      await call(...ask(leaver), handoverCalls.inventory, { page: 0, items, last: true });
+      await callPeer(...ask(leaver), handoverCalls.inventory, { page: 0, items, last: true });
       return compared(leaver, items);
     };
     const first = await whole();
@@ -210,9 +210,9 @@ describe('a drain, as the coordinator judges it', () => {
     const more = await put(leaver, 'two');
     const root = rootOf(await blobs());
     const notDraining = { code: 'handover/not-draining' };
-    await expect(call(...ask(leaver), handoverCalls.receipt, { root })).rejects.toMatchObject(notDraining);
+    await expect(callPeer(...ask(leaver), handoverCalls.receipt, { root })).rejects.toMatchObject(notDraining);
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    await call(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
     expect((await whole()).unsafe.first).toMatchObject([{ kind: 'blob', id: more }]);
     await copy(leaver, [more]);
     const second = await whole();
@@ -227,39 +227,39 @@ describe('a drain, as the coordinator judges it', () => {
     const path = other.blobs.path(id);
     await chmod(path, 0o644);
     await writeFile(path, 'rotten byt');
-    await call(...ask(leaver), handoverCalls.announce, {});
+    await callPeer(...ask(leaver), handoverCalls.announce, {});
     const items = (await inventoryOf(leaver)).filter(({ kind }) => kind === 'blob');
-    await call(...ask(leaver), handoverCalls.inventory, { page: 0, items, last: true });
+    await callPeer(...ask(leaver), handoverCalls.inventory, { page: 0, items, last: true });
     const result = await compared(leaver, items);
     expect(result).toMatchObject({ receipt: null, unsafe: { objects: 1, bytes: 10, first: [{ kind: 'blob', id }] } });
   });
 
   it('refuses an inventory with a gap, out of order, or other than the node computed', async () => {
     const leaver = await addNode('Uppsala');
-    await call(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
     const [a, b] = [await put(leaver, 'a'), await put(leaver, 'b')].sort() as [string, string];
     const item = (id: string): InventoryItem => ({ kind: 'blob', id, bytes: 1 });
     const page = (number: number, items: InventoryItem[], last = false) =>
-      call(...ask(leaver), handoverCalls.inventory, { page: number, items, last });
+      callPeer(...ask(leaver), handoverCalls.inventory, { page: number, items, last });
     const outOfOrder = { code: 'handover/inventory-order' };
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);
     await expect(page(0, [item(b), item(a)])).rejects.toMatchObject(outOfOrder);
     await page(0, [item(b)]);
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);
     await page(0, [item(a)]);
-    const early = call(...ask(leaver), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
+    const early = callPeer(...ask(leaver), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
     await expect(early).rejects.toMatchObject(outOfOrder);
     await page(1, [item(b)], true);
-    const other = call(...ask(leaver), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
+    const other = callPeer(...ask(leaver), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
     await expect(other).rejects.toMatchObject(outOfOrder);
   });
 
   it('can be called off, and the node serves again', async () => {
     const [leaver] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    await call(...ask(leaver), handoverCalls.announce, {});
+    await callPeer(...ask(leaver), handoverCalls.announce, {});
     await leaver.line.beat({ state: 'serving' });
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    await call(...ask(leaver), handoverCalls.cancel, {});
+    await callPeer(...ask(leaver), handoverCalls.cancel, {});
     await leaver.line.beat({ state: 'serving' });
     await eventually(() => coordinator.peers().peers[0]?.state === 'serving');
   });

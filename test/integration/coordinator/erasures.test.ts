@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { erasureCalls } from '../../../protocol/calls/erasure.js';
 import { countersignErasure, signErasureOrder } from '../../../protocol/trust/erasure.js';
-import { call } from '../../../protocol/wire/rpc.js';
+import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
   joinPeer,
   serveAsNode,
@@ -37,7 +37,7 @@ async function signUp(at: TestPeer, home = at) {
 }
 
 const order = (caller: TestPeer, account: string, signer = caller) =>
-  call(caller.host, coordinator.key.peerId, erasureCalls.order, { order: signErasureOrder(signer.key, account) });
+  callPeer(caller.host, coordinator.key.peerId, erasureCalls.order, { order: signErasureOrder(signer.key, account) });
 const expectCode = (work: Promise<unknown>, code: string) => expect(work).rejects.toMatchObject({ code });
 
 beforeAll(async () => {
@@ -67,7 +67,10 @@ it('refuses wrong signatures and unknown accounts', async () => {
   await expectCode(order(alpha, account, beta), 'trust/wrong-signer');
   await expectCode(order(alpha, hex(0xfff)), 'erasure/unknown-account');
   const tombstones = [countersignErasure(beta.key, signErasureOrder(beta.key, account), 1)];
-  await expectCode(call(beta.host, coordinator.key.peerId, erasureCalls.restore, { tombstones }), 'trust/wrong-signer');
+  await expectCode(
+    callPeer(beta.host, coordinator.key.peerId, erasureCalls.restore, { tombstones }),
+    'trust/wrong-signer',
+  );
   expect(await coordinator.parts.directory.byId(account)).toBeDefined();
 });
 
@@ -85,7 +88,7 @@ it('refuses while her home runs an older version, and lists such a node as not e
   await expectCode(order(alpha, (await signUp(alpha, old)).account), 'erasure/older-home');
   const { account } = await signUp(alpha);
   await order(alpha, account);
-  const { holders } = await call(alpha.host, coordinator.key.peerId, erasureCalls.holders, { account, offset: 0 });
+  const { holders } = await callPeer(alpha.host, coordinator.key.peerId, erasureCalls.holders, { account, offset: 0 });
   expect(holders.find(({ name }) => name === 'Delta')?.state).toBe('older-version');
   await registration.stop();
 });

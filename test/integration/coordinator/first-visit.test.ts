@@ -1,15 +1,15 @@
 /** Tests first visits: browsers get the timing page, and the location database routes other clients. No public address is contacted. */
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { geoSource } from '../../../bin/coordinator-commands/geo-asset.js';
+import { createGeoSource } from '../../../bin/coordinator-commands/geo-asset.js';
 import { DefaultGeoDatabase } from '../../../coordinator/members/default-geo.js';
-import { locateNode, openLocator } from '../../../coordinator/members/location.js';
+import { locateNode, openIpLocator } from '../../../coordinator/members/location.js';
 import { greatCircleKm } from '../../../coordinator/members/routing.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { timingKey } from '../../../protocol/runtime/http/timing-page.js';
+import { getLatencyCookieKey } from '../../../protocol/runtime/http/timing-page.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
-import { LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
 import {
   eventually,
   joinPeer,
@@ -32,7 +32,7 @@ const ADDRESSES = {
 };
 
 const folder = await temporaryFolder();
-const files = await geoSource(folder.path).find();
+const files = await createGeoSource(folder.path).find();
 const installed = { find: async () => files, fetch: () => Promise.reject(new Error('run npm ci')) };
 const withDatabase = it.skipIf(files === undefined && process.env.CI !== 'true');
 const stops: (() => Promise<void>)[] = [];
@@ -58,7 +58,7 @@ beforeAll(async () => {
   ]) {
     const peer = await joinPeer(coordinator, invitation);
     const server = http.createServer(({ url = '' }, response) => response.setHeader('x-url', url).end());
-    await peer.host.handle(PROTOCOLS.http, LIMITS.http, (stream) =>
+    await peer.host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
       acceptTunnel(server, stream, { clock: systemClock }),
     );
     stops.push((await serveAsNode(peer)).stop, () => peer.host.stop());
@@ -81,7 +81,7 @@ describe('the timing page', () => {
       cookie: answer['set-cookie']?.[0]?.split(';')[0],
     });
     for (const name of ['Uppsala', 'Melbourne']) {
-      const report = await ask(`/a?b=1&galaxy_rtt=${timingKey(idOf(name))}.9`, withCookieOf(page));
+      const report = await ask(`/a?b=1&galaxy_rtt=${getLatencyCookieKey(idOf(name))}.9`, withCookieOf(page));
       expect(report.location).toBe('/a?b=1');
       expect(await ask('/a?b=1', withCookieOf(report))).toMatchObject({ 'x-galaxy-node': name, 'x-url': '/a?b=1' });
     }
@@ -124,7 +124,7 @@ describe('the default location database', () => {
   withDatabase('locates a node by its first public address', async () => {
     const database = new DefaultGeoDatabase({ source: installed, clock: systemClock, log: silentLogger });
     await database.start();
-    const locate = await openLocator({ locations: {}, 'geo.database': null }, database);
+    const locate = await openIpLocator({ locations: {}, 'geo.database': null }, database);
     const place = locateNode([undefined, '/ip4/10.0.0.1/tcp/1', '/ip4/130.238.7.1/tcp/1'], locate);
     expect(place && greatCircleKm(place, { lat: 59.86, lon: 17.64 })).toBeLessThan(200);
   });

@@ -1,16 +1,16 @@
 import { createHash, randomBytes } from 'node:crypto';
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { WAITING_PER_CLIENT_MAX } from '../../../coordinator/http/client-turns.js';
+import { QUEUED_REQUESTS_PER_CLIENT_MAX } from '../../../coordinator/http/client-limiter.js';
 import { directoryCalls } from '../../../protocol/calls/directory.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
+import { issueReturnUrlToken } from '../../../protocol/trust/return-url.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import { checkTicket, nonceHash } from '../../../protocol/trust/ticket.js';
-import { issueWayBack } from '../../../protocol/trust/way-back.js';
 import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
-import { LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
-import { call } from '../../../protocol/wire/rpc.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { callPeer } from '../../../protocol/wire/rpc.js';
 import {
   eventually,
   joinPeer,
@@ -69,7 +69,7 @@ class FakeNode {
   ) {}
 
   async serve(): Promise<void> {
-    await this.peer.host.handle(PROTOCOLS.http, LIMITS.http, (stream) => {
+    await this.peer.host.handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) => {
       this.streams++;
       return acceptTunnel(this.server, stream, { clock: systemClock });
     });
@@ -144,18 +144,22 @@ describe("the network's address", () => {
 
   const account = async (node: FakeNode, id: string, name: string) => {
     const claim = { account: id, email: `${name}@example.org`, username: name, passwordHash: HASH };
-    return call(node.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
+    return callPeer(node.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
   };
   const putKey = async (node: FakeNode, id: string) => {
     const key = id + randomBytes(16).toString('hex');
     const hash = createHash('sha256').update(key).digest('hex');
-    await call(node.peer.host, coordinator.key.peerId, directoryCalls.putKey, { account: id, hash, revoked: false });
+    await callPeer(node.peer.host, coordinator.key.peerId, directoryCalls.putKey, {
+      account: id,
+      hash,
+      revoked: false,
+    });
     return key;
   };
   const cookieOf = (answer: Answer) => String(answer.headers['set-cookie']?.[0]).split(';')[0] as string;
   /** The first half of a browser's sign-in: with a node's way back it gets its value, and is sent back with the hash. */
   const begin = async (node: FakeNode, url: string, now = systemClock.now()) => {
-    const back = issueWayBack(node.peer.key, url, now);
+    const back = issueReturnUrlToken(node.peer.key, url, now);
     const answer = await ask(`${base}/network/signed-in?back=${back}&to=/histories/list`, { headers: PAGE });
     const location = String(answer.headers.location);
     const state = new URL(location, base).searchParams.get('state') ?? '';
@@ -247,18 +251,18 @@ describe("the network's address", () => {
     const keys = [await putKey(far, id), await putKey(far, id)];
     const [gone, good] = keys.map((key) => createHash('sha256').update(key).digest('hex')) as [string, string];
     const { host } = far.peer;
-    await call(host, coordinator.key.peerId, directoryCalls.putKey, { account: id, hash: gone, revoked: true });
+    await callPeer(host, coordinator.key.peerId, directoryCalls.putKey, { account: id, hash: gone, revoked: true });
     const before = far.seen.length;
     const refused = await ask(`${base}/api/whoami`, { headers: { 'x-api-key': keys[0], ...from('192.0.2.9') } });
     expect([refused.status, json(refused).err_code, far.seen.length]).toEqual([401, 401001, before]);
     const taken = await ask(`${base}/api/whoami`, { headers: { 'x-api-key': keys[1], ...from('192.0.2.9') } });
     expect(json(taken)).toMatchObject({ node: 'Melbourne' });
     const question = { account: id, hashes: [gone, good, 'f'.repeat(64)] };
-    expect(await call(host, coordinator.key.peerId, directoryCalls.revocations, question)).toEqual({
+    expect(await callPeer(host, coordinator.key.peerId, directoryCalls.revocations, question)).toEqual({
       revoked: [gone],
       sessionsNotBefore: 0,
     });
-    const other = call(near.peer.host, coordinator.key.peerId, directoryCalls.revocations, question);
+    const other = callPeer(near.peer.host, coordinator.key.peerId, directoryCalls.revocations, question);
     await expect(other).rejects.toMatchObject({ code: 'directory/not-home' });
   });
 
@@ -316,7 +320,7 @@ describe("the network's address", () => {
     expect(location).not.toContain(cookie.split('=')[1]);
     expect([answer.headers['referrer-policy'], answer.headers['cache-control']]).toEqual(['no-referrer', 'no-store']);
     // Two tabs that come at once do not spoil each other's.
-    const back = issueWayBack(far.peer.key, farUrl, systemClock.now());
+    const back = issueReturnUrlToken(far.peer.key, farUrl, systemClock.now());
     const second = await ask(`${base}/network/signed-in?back=${back}`, { headers: { ...PAGE, cookie } });
     expect(cookieOf(second)).toBe(cookie);
     expect(String(second.headers.location)).toContain(state);
@@ -360,9 +364,9 @@ describe("the network's address", () => {
   it('sends no browser back by a way that no member signed just now', async () => {
     const stranger = await NodeKey.generate();
     const ways = [
-      issueWayBack(stranger, 'http://evil.example', systemClock.now()),
-      issueWayBack(far.peer.key, farUrl, systemClock.now() - 10 * 60_000),
-      issueWayBack(far.peer.key, farUrl, systemClock.now() + 10 * 60_000),
+      issueReturnUrlToken(stranger, 'http://evil.example', systemClock.now()),
+      issueReturnUrlToken(far.peer.key, farUrl, systemClock.now() - 10 * 60_000),
+      issueReturnUrlToken(far.peer.key, farUrl, systemClock.now() + 10 * 60_000),
       signToken(far.peer.key, 'reachability', { nonce: 'http://evil.example' }),
       'http://evil.example',
     ];
@@ -539,7 +543,7 @@ describe("the network's address", () => {
     const headers = { 'x-api-key': key, ...from('203.0.113.1') };
     const waiting = Array.from({ length: 64 }, () => ask(`${base}/api/hold`, { headers }));
     await eventually(() => held.length === 64);
-    const inLine = Array.from({ length: WAITING_PER_CLIENT_MAX + 1 }, () =>
+    const inLine = Array.from({ length: QUEUED_REQUESTS_PER_CLIENT_MAX + 1 }, () =>
       ask(`${base}/api/network/home`, { headers: from('203.0.113.1') }),
     );
     const refused = await Promise.race(inLine);
@@ -575,7 +579,7 @@ describe("the network's address", () => {
     // It waited while her home was being given up, instead of failing.
     expect(json(answer)).toMatchObject({ node: 'Melbourne' });
     expect(performance.now() - lostAt).toBeGreaterThan(coordinator.options['liveness.deadMs'] / 2);
-    const found = await call(far.peer.host, coordinator.key.peerId, directoryCalls.byId, {
+    const found = await callPeer(far.peer.host, coordinator.key.peerId, directoryCalls.byId, {
       account: '00000000000000b2',
     });
     expect(found.account?.home).toBe(far.peer.key.peerId);

@@ -1,19 +1,19 @@
 /** A coordinator, and a node, put back from a backup. */
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
-import { isForgotten } from '../../../coordinator/directory/terms.js';
+import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { hasLostCoordinatorState } from '../../../coordinator/directory/terms.js';
 import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
 import { directoryCalls } from '../../../protocol/calls/directory.js';
-import { standingCall } from '../../../protocol/calls/join.js';
+import { revocationStatusCall } from '../../../protocol/calls/join.js';
 import { MEMBERS_PAGE_CHARS, membersCall } from '../../../protocol/calls/members.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
-import { openGate } from '../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { answer, call, serveCalls } from '../../../protocol/wire/rpc.js';
+import { callPeer, defineRpcHandler, serveCalls } from '../../../protocol/wire/rpc.js';
 import {
   eventually,
   joinPeer,
@@ -62,9 +62,9 @@ const at = (peer: TestPeer) => [peer.host, coordinator.key.peerId] as const;
 /** As a node does: it keeps the member list that it was told, and hands it out. */
 async function keepMembers(peer: TestPeer): Promise<void> {
   const version = { digest: '0'.repeat(64), members: 0, revocation: 0 };
-  const { tokens } = await call(...at(peer), membersCall, { version });
+  const { tokens } = await callPeer(...at(peer), membersCall, { version });
   await serveCalls({ host: peer.host, clock: systemClock, log: silentLogger }, 'members', [
-    answer(membersCall, async () => ({ version, tokens: tokens.slice(0, MEMBERS_PAGE_CHARS) })),
+    defineRpcHandler(membersCall, async () => ({ version, tokens: tokens.slice(0, MEMBERS_PAGE_CHARS) })),
   ]);
 }
 
@@ -80,7 +80,7 @@ async function restore(...peers: TestPeer[]): Promise<void> {
 
 it('a restored coordinator learns from one member what it has forgotten, and repeats no number', async () => {
   const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
-  const before = await call(...at(uppsala), directoryCalls.claim, claimOf(1));
+  const before = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(1));
   await coordinator.stop();
   await cp(folder.path, `${folder.path}.backup`, { recursive: true });
   coordinator = await startCoordinator(folder.path);
@@ -91,7 +91,7 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
 
   // What the backup does not know.
   const late = await join('Melbourne');
-  const since = await call(...at(uppsala), directoryCalls.claim, claimOf(2));
+  const since = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(2));
   await coordinator.revoke('Freiburg', 'stolen');
   await keepMembers(uppsala);
   const first = await serveAsNode(uppsala, { mark: 0, starts: [] });
@@ -112,26 +112,28 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
   await eventually(() => !freiburg.host.isConnected(coordinator.key.peerId));
   // Melbourne is known from the member list alone, and may be the home of what looks unneeded.
   const question = { graceMs: 0, blobs: [{ blob: 'old', keptAt: 0 }] };
-  expect((await call(...at(uppsala), mayDeleteCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
+  expect((await callPeer(...at(uppsala), mayDeleteCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
   const { notice } = coordinator.peers();
   expect(notice).toMatch(/restored from a backup, as Uppsala could show.* 1 open invitation was withdrawn/);
-  expect(peerTable(coordinator.peers()).join('\n')).toContain(notice);
+  expect(formatPeerTable(coordinator.peers()).join('\n')).toContain(notice);
   expect(coordinator.status()).toMatchObject({ notice });
   await expect(presentInvitation(await NodeKey.generate(), open)).rejects.toMatchObject({
     code: 'join/unknown-invitation',
   });
 
   // The account that it does not know comes back under the lease that it gave, and a new one under a higher epoch.
-  const { account } = await call(...at(uppsala), directoryCalls.restore, { ...claimOf(2), lease: since.lease });
+  const { account } = await callPeer(...at(uppsala), directoryCalls.restore, { ...claimOf(2), lease: since.lease });
   expect(account).toMatchObject({ home: uppsala.key.peerId, epoch: since.account.epoch });
-  const next = await call(...at(uppsala), directoryCalls.claim, claimOf(3));
+  const next = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(3));
   expect(next.account.epoch).toBeGreaterThan(2 ** 33);
   const newcomer = await join('Oslo');
   expect(newcomer.joined.nodeNumber).toBeGreaterThan(1000);
   // Where an account went that is still listed at its former home.
   const moved = { account: before.account.account, epoch: since.account.epoch + 1, home: late.key.peerId };
-  await call(...at(uppsala), directoryCalls.wentOn, moved);
-  expect((await call(...at(uppsala), directoryCalls.byId, { account: moved.account })).account).toMatchObject(moved);
+  await callPeer(...at(uppsala), directoryCalls.wentOn, moved);
+  expect((await callPeer(...at(uppsala), directoryCalls.byId, { account: moved.account })).account).toMatchObject(
+    moved,
+  );
 });
 
 it('a member that joined after the backup is let in again when it shows its credential in the lobby', async () => {
@@ -143,13 +145,15 @@ it('a member that joined after the backup is let in again when it shows its cred
   const { network, lobby } = coordinator.addresses();
   const { peerId } = coordinator.key;
   await expect(late.host.connect(peerId, network, AbortSignal.timeout(5000))).rejects.toThrow();
-  const deps = { key: late.key, gate: openGate, log: silentLogger, clock: systemClock };
+  const deps = { key: late.key, gate: allowAllPeersGate, log: silentLogger, clock: systemClock };
   const asking = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
   await asking.start();
   stops.push(() => asking.stop());
   await asking.connect(peerId, lobby, AbortSignal.timeout(HANG_MS));
   const { credential } = late.joined;
-  expect(await call(asking, peerId, standingCall, { network: 'testnet', credential })).toEqual({ revocation: null });
+  expect(await callPeer(asking, peerId, revocationStatusCall, { network: 'testnet', credential })).toEqual({
+    revocation: null,
+  });
   await late.host.connect(peerId, network, AbortSignal.timeout(HANG_MS));
   expect(row(late)?.name).toBe('Melbourne');
 });
@@ -161,16 +165,16 @@ it('a start after a start is no restore, and what is of a former term was settle
     { nonce: 'b', mark: 6 },
     { nonce: 'c', mark: 0 },
   ];
-  expect(isForgotten(heard, { term: 2, starts })).toBe(false);
-  expect(isForgotten({ ...heard, mark: 7 }, { term: 2, starts })).toBe(true);
-  expect(isForgotten({ ...heard, nonce: 'd' }, { term: 2, starts })).toBe(true);
-  expect(isForgotten({ ...heard, nonce: 'd' }, { term: 3, starts })).toBe(false);
-  expect(isForgotten(heard, { term: 1, starts })).toBe(true);
+  expect(hasLostCoordinatorState(heard, { term: 2, starts })).toBe(false);
+  expect(hasLostCoordinatorState({ ...heard, mark: 7 }, { term: 2, starts })).toBe(true);
+  expect(hasLostCoordinatorState({ ...heard, nonce: 'd' }, { term: 2, starts })).toBe(true);
+  expect(hasLostCoordinatorState({ ...heard, nonce: 'd' }, { term: 3, starts })).toBe(false);
+  expect(hasLostCoordinatorState(heard, { term: 1, starts })).toBe(true);
 });
 
 it('a node from a backup is refused at every start, until it begins anew and takes its accounts over again', async () => {
   const peer = await join('Uppsala');
-  const { account, lease } = await call(...at(peer), directoryCalls.claim, claimOf(1));
+  const { account, lease } = await callPeer(...at(peer), directoryCalls.claim, claimOf(1));
   const lives = await serveAsNode(peer, { boot: 7, mark: 3, starts: [] });
   await lives.stop();
   const old = { mark: 0, starts: [{ nonce: 'ab'.repeat(8), mark: 2 }] };
@@ -181,7 +185,7 @@ it('a node from a backup is refused at every start, until it begins anew and tak
   const anew = { ...old, boot: 50_000_000, bootNonce: 'ef'.repeat(8), storeId: '11'.repeat(16) };
   const node = await serveAsNode(peer, anew);
   stops.push(() => node.stop());
-  const { leases } = await call(...at(peer), directoryCalls.leases, {});
+  const { leases } = await callPeer(...at(peer), directoryCalls.leases, {});
   expect(leases.map((one) => one.account)).toEqual([account.account]);
   const given = checkLease(leases[0]?.lease ?? '', { coordinator: coordinator.key.peerId });
   expect(given.epoch).toBeGreaterThan(checkLease(lease, { coordinator: coordinator.key.peerId }).epoch);

@@ -1,10 +1,10 @@
 import { hash } from '@node-rs/argon2';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Counters } from '../../../coordinator/directory/counters.js';
+import { CoordinatorCounters } from '../../../coordinator/directory/counters.js';
 import { Directory } from '../../../coordinator/directory/directory.js';
 import { Invitations } from '../../../coordinator/directory/invitations.js';
 import { Sessions } from '../../../coordinator/directory/sessions.js';
-import { isAcceptableHash, SignIn } from '../../../coordinator/directory/sign-in.js';
+import { isAcceptablePasswordHash, SignInVerifier } from '../../../coordinator/directory/sign-in.js';
 import { SpentTokens } from '../../../coordinator/directory/spent.js';
 import { Homes } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
@@ -12,7 +12,7 @@ import { hasLeftLongAgo, type PeerRow } from '../../../coordinator/members/peer.
 import { Registry } from '../../../coordinator/members/registry.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { epochOf } from '../../../protocol/trust/epoch.js';
+import { composeEpoch } from '../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
@@ -41,7 +41,7 @@ beforeEach(async () => {
 });
 
 async function directoryOn(on: MemoryStore): Promise<Directory> {
-  const counters = new Counters({ store: on });
+  const counters = new CoordinatorCounters({ store: on });
   await counters.start();
   const directory = new Directory({ store: on, clock, signer: key, counters });
   await directory.start();
@@ -97,7 +97,7 @@ describe('the directory', () => {
     expect([after.homes('a'), after.homes('b'), after.homeOf(id(1))]).toEqual([0, 1, 'b']);
     const two = await after.claim(claim(2), 'a');
     expect(two.epoch).toBeGreaterThan(moved.epoch);
-    expect(one.epoch).toBe(epochOf(1, 1));
+    expect(one.epoch).toBe(composeEpoch(1, 1));
   });
 
   it('promises nothing that was not written', async () => {
@@ -109,7 +109,7 @@ describe('the directory', () => {
     store.failNext = true;
     await expect(directory.rehome(id(1), 'a', 'b')).rejects.toThrow('disk is full');
     expect((await directory.byId(id(1)))?.home).toBe('a');
-    expect((await directory.claim(claim(2), 'a')).epoch).toBe(epochOf(1, 4));
+    expect((await directory.claim(claim(2), 'a')).epoch).toBe(composeEpoch(1, 4));
   });
 
   it('has in memory what is on the disk, also after a write that failed and was there all the same', async () => {
@@ -206,7 +206,7 @@ describe('signing in', () => {
   it('takes the right password, and tells a wrong one no more than an unknown name', async () => {
     const directory = await directoryOn(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignIn({ directory, clock });
+    const signIn = new SignInVerifier({ directory, clock });
     expect((await signIn.check('USER1@example.org', 'secret', 'node')).account).toBe(id(1));
     await expect(signIn.check('user1', 'wrong', 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
     await expect(signIn.check('nobody', 'secret', 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
@@ -215,7 +215,7 @@ describe('signing in', () => {
   it('lets somebody who guesses wait, and forgets it after a minute', async () => {
     const directory = await directoryOn(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignIn({ directory, clock }, { failuresPerMinuteMax: 2 });
+    const signIn = new SignInVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
     for (let n = 0; n < 2; n++) await expect(signIn.check('user1', 'wrong', 'node')).rejects.toThrow();
     await expect(signIn.check('user1', 'secret', 'node')).rejects.toMatchObject({ code: 'directory/busy' });
     clock.jump(60_001);
@@ -225,7 +225,7 @@ describe('signing in', () => {
   it('checks no more guesses that come at once than may fail, and all right passwords', async () => {
     const directory = await directoryOn(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignIn({ directory, clock }, { failuresPerMinuteMax: 2 });
+    const signIn = new SignInVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
     const atOnce = (password: string) =>
       Promise.all(
         Array.from({ length: 5 }, () =>
@@ -245,7 +245,10 @@ describe('signing in', () => {
   it('does not let one node lock a name for the others, and slows the guessing of all of them', async () => {
     const directory = await directoryOn(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
-    const signIn = new SignIn({ directory, clock }, { failuresPerMinuteMax: 2, failuresSlowAfter: 4, slowMs: 20 });
+    const signIn = new SignInVerifier(
+      { directory, clock },
+      { failuresPerMinuteMax: 2, failuresSlowAfter: 4, slowMs: 20 },
+    );
     for (let n = 0; n < 2; n++) await expect(signIn.check('user1', 'wrong', 'bad')).rejects.toThrow();
     await expect(signIn.check('user1', 'secret', 'bad')).rejects.toMatchObject({ code: 'directory/busy' });
     expect((await signIn.check('user1', 'secret', 'good')).account).toBe(id(1));
@@ -261,10 +264,10 @@ describe('signing in', () => {
   });
 
   it('refuses hashes that would cost too much to check, and other kinds', async () => {
-    expect(isAcceptableHash(await hash('x', CHEAP))).toBe(true);
-    expect(isAcceptableHash('$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHQ$aGFzaA')).toBe(false);
-    expect(isAcceptableHash('$2b$10$abcdefghijklmnopqrstuv')).toBe(false);
-    expect(isAcceptableHash('$argon2id$rubbish')).toBe(false);
+    expect(isAcceptablePasswordHash(await hash('x', CHEAP))).toBe(true);
+    expect(isAcceptablePasswordHash('$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHQ$aGFzaA')).toBe(false);
+    expect(isAcceptablePasswordHash('$2b$10$abcdefghijklmnopqrstuv')).toBe(false);
+    expect(isAcceptablePasswordHash('$argon2id$rubbish')).toBe(false);
   });
 });
 
@@ -406,7 +409,7 @@ describe('invitations', () => {
       { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
     );
     await members.start();
-    const counters = new Counters({ store: on });
+    const counters = new CoordinatorCounters({ store: on });
     await counters.start();
     const registry = new Registry(
       { store: on, clock, log: silentLogger, members },

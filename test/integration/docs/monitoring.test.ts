@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { createNode } from '../../../node/node.js';
-import type { Declared } from '../../../protocol/ops/monitor/metrics.js';
-import { REASONS } from '../../../protocol/ops/monitor/readiness.js';
+import type { MetricDefinition } from '../../../protocol/ops/monitor/metrics.js';
+import { NOT_READY_MESSAGES } from '../../../protocol/ops/monitor/readiness.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { startCoordinator } from '../../fixtures/coordinator/support.js';
 import { cell, expectSection, ROOT, table, textOf } from '../../fixtures/docs/markdown.js';
@@ -39,8 +39,8 @@ const queries = panels.flatMap(({ title, targets = [] }) =>
 );
 
 const scratch = scratchFolder();
-let ofNode: readonly Declared[] = [];
-let ofCoordinator: readonly Declared[] = [];
+let ofNode: readonly MetricDefinition[] = [];
+let ofCoordinator: readonly MetricDefinition[] = [];
 
 beforeAll(async () => {
   const on = { 'metrics.token': TOKEN };
@@ -96,8 +96,9 @@ function unknownIn(expr: string, shown: string): string[] {
 
 describe(FILE, () => {
   it('lists every metric of both programs', () => {
-    const isIn = (list: readonly Declared[], { name }: Declared) => list.some((other) => other.name === name);
-    const render = (list: readonly Declared[]) =>
+    const isIn = (list: readonly MetricDefinition[], { name }: MetricDefinition) =>
+      list.some((other) => other.name === name);
+    const render = (list: readonly MetricDefinition[]) =>
       table(
         ['metric', 'type', 'labels', 'what it says'],
         list.map(({ name, type, labels, help }) => [`\`${name}\``, type, labels.join(', '), cell(help)]),
@@ -109,7 +110,7 @@ describe(FILE, () => {
   });
 
   it('lists every reason for not being ready', () => {
-    const rows = Object.entries(REASONS).map(([code, message]) => [`\`${code}\``, message]);
+    const rows = Object.entries(NOT_READY_MESSAGES).map(([code, message]) => [`\`${code}\``, message]);
     expectSection(FILE, 'reasons', table(['reason', 'what it says'], rows));
   });
 
@@ -147,7 +148,7 @@ describe('the alerts and the dashboard', () => {
   it('alert on every reason for not being ready but a drain', () => {
     const watched = rules.flatMap(({ expr }) => /reason=~"([^"]+)"/.exec(expr)?.[1]?.split('|') ?? []);
     // A full disk has an alert on the room that is left.
-    expect([...watched, 'disk-full', 'draining', 'drained'].sort()).toEqual(Object.keys(REASONS).sort());
+    expect([...watched, 'disk-full', 'draining', 'drained'].sort()).toEqual(Object.keys(NOT_READY_MESSAGES).sort());
   });
 
   itWith('promtool')('pass promtool, with the example configuration', () => {

@@ -3,7 +3,7 @@ import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { encodeRequest } from '../../../protocol/blobs/frames.js';
-import { encodeManifest, manifestId } from '../../../protocol/blobs/manifest.js';
+import { computeBlobId, encodeManifest } from '../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../protocol/runtime/blake3.js';
 import { DomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -11,9 +11,9 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
 import { MessageChannel } from '../../../protocol/wire/channel.js';
 import { acceptTunnel, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
-import { LIMITS, PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
+import { PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../protocol/wire/messages/blob.pb.js';
-import { answer, type CallDef, call, serveCalls } from '../../../protocol/wire/rpc.js';
+import { type CallDef, callPeer, defineRpcHandler, serveCalls } from '../../../protocol/wire/rpc.js';
 import { definitions } from '../../fixtures/fuzz/calls.js';
 import { type Chance, changedBytes, changedJson, type Json, jsonText } from '../../fixtures/fuzz/chance.js';
 import { known, streamOf } from '../../fixtures/fuzz/decoders.js';
@@ -50,12 +50,12 @@ async function ask(def: CallDef, chance: Chance): Promise<void> {
   const log = { ...silentLogger, error: (fault: unknown) => void faults.push(fault) } as unknown as Logger;
   const response = sampleOf(def.response, chance, known);
   const serving = { host: network.host(SERVER), clock: new HandClock(), log };
-  await serveCalls(serving, protocol, [answer(def, async () => response as z.input<typeof def.response>)]);
+  await serveCalls(serving, protocol, [defineRpcHandler(def, async () => response as z.input<typeof def.response>)]);
   const send = async (message: Uint8Array) => {
     const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS[protocol], NEVER);
     await stream.write(encodeFrame(message));
     await stream.closeWrite();
-    const reply = await new FrameReader(stream).readFrame(LIMITS[protocol].messageBytesMax);
+    const reply = await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
     return JSON.parse(Buffer.from(reply ?? []).toString()) as { ok?: unknown; error?: { code: string } };
   };
   const request: Json = { call: name, body: sampleOf(def.request, chance, known) };
@@ -69,12 +69,12 @@ async function ask(def: CallDef, chance: Chance): Promise<void> {
 async function beAnswered(def: CallDef, chance: Chance): Promise<void> {
   const network = new MemoryNetwork();
   let reply: Uint8Array = new Uint8Array();
-  await network.host(SERVER).handle(PROTOCOLS[def.protocol], LIMITS[def.protocol], async (stream) => {
-    await new FrameReader(stream).readFrame(LIMITS[def.protocol].messageBytesMax);
+  await network.host(SERVER).handle(PROTOCOLS[def.protocol], PROTOCOL_LIMITS[def.protocol], async (stream) => {
+    await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[def.protocol].messageBytesMax);
     await stream.write(reply);
   });
   const made = () =>
-    call(
+    callPeer(
       network.host(PEER),
       SERVER,
       def,
@@ -105,7 +105,9 @@ const tunnel = {
     const network = new MemoryNetwork();
     await network
       .host(SERVER)
-      .handle(PROTOCOLS.http, LIMITS.http, (stream) => acceptTunnel(server, stream, { clock: new HandClock() }));
+      .handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
+        acceptTunnel(server, stream, { clock: new HandClock() }),
+      );
     const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS.http, NEVER);
     await stream.write(changedBytes(Buffer.from(REQUEST), chance));
     await stream.closeWrite();
@@ -114,7 +116,7 @@ const tunnel = {
   },
   async call(chance: Chance): Promise<void> {
     const network = new MemoryNetwork();
-    await network.host(SERVER).handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
+    await network.host(SERVER).handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
       await stream.write(changedBytes(Buffer.from(RESPONSE), chance));
     });
     const agent = new TunnelAgent({ host: network.host(PEER), clock: new HandClock() }, { streamsPerPeerMax: 1 });
@@ -150,7 +152,7 @@ describe('a peer that says anything', () => {
   const blobs = async (chance: Chance) => {
     const bytes = chance.bytes(20);
     const manifest = encodeManifest(bytes.length, blake3(bytes));
-    const id = manifestId(manifest);
+    const id = computeBlobId(manifest);
     const isInside = chance.below(2) === 0;
     const messages = [
       encodeRequest({ kind: 'offer', items: [{ id, size: bytes.length, manifest: isInside ? manifest : undefined }] }),

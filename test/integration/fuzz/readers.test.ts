@@ -8,19 +8,19 @@ import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { z } from 'zod';
-import { readStore } from '../../../node/data/model-store/read.js';
+import { readModelStoreArchive } from '../../../node/data/model-store/read.js';
 import { readSpreadsheet } from '../../../node/data/workbooks/spreadsheet.js';
-import { entriesInTar, tarOf } from '../../../node/formats/archives/tar.js';
-import { zipOf } from '../../../node/formats/archives/zip-writer.js';
+import { readTarEntries, streamTarArchive } from '../../../node/formats/archives/tar.js';
+import { streamZipArchive } from '../../../node/formats/archives/zip-writer.js';
 import { parseUserYaml, stringifyUserYaml } from '../../../node/formats/yaml.js';
-import { applyRules, ruleSet } from '../../../node/jobs/collection-ops/rule-set.js';
-import { readGa, writeGa } from '../../../node/workflows/ga.js';
+import { applyRules, ruleSetSchema } from '../../../node/jobs/collection-ops/rule-set.js';
+import { parseGaWorkflow, serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { jsonListItems } from '../../../protocol/runtime/input/json-list.js';
-import { Budget, INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
-import { check } from '../../../protocol/runtime/text/schema-words.js';
+import { INPUT_LIMITS, InputBudget } from '../../../protocol/runtime/input/limits.js';
+import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
   doublingRules,
   emptyObjects,
@@ -64,7 +64,7 @@ function damaged(bytes: Buffer, changes: [number, number][]): Buffer {
 }
 
 describe('JSON', () => {
-  const read = (text: string) => parseUserJson(text, new Budget('anonymous', 'It'));
+  const read = (text: string) => parseUserJson(text, new InputBudget('anonymous', 'It'));
   const large = emptyObjects(INPUT_LIMITS.anonymous.max.values);
 
   it('counts a large list wherever it is and however it is encoded', () => {
@@ -91,7 +91,7 @@ describe('JSON', () => {
     return forAll(fc.tuple(fc.oneof(valid, noise), between(1, 30)), 600, async ([text, size]) => {
       const bytes = Buffer.from(text);
       const chunks = times(Math.ceil(bytes.length / size), (n) => bytes.subarray(n * size, (n + 1) * size));
-      const items = Readable.from(jsonListItems(Readable.from(chunks), new Budget('importItem', 'It'))).toArray();
+      const items = Readable.from(jsonListItems(Readable.from(chunks), new InputBudget('importItem', 'It'))).toArray();
       const found = await items.then((all) => all.map((item) => JSON.parse(item))).catch(() => undefined);
       expect(found).toEqual(read(text));
     });
@@ -100,9 +100,11 @@ describe('JSON', () => {
   it('reports one problem of 200,000', () => {
     const names = z.array(z.string().min(1));
     const value = times(200_000, () => '');
-    expect(check(names, value).problem).toMatchObject({ path: '0', reason: 'must not be empty' });
-    expect(check(z.union([names, names.max(1e6)]), value).problem?.reason).toBe('has too many invalid values');
-    expect(check(z.object({ a: z.array(names) }), { a: [value] }).problem).toBeDefined();
+    expect(validateWithSchema(names, value).problem).toMatchObject({ path: '0', reason: 'must not be empty' });
+    expect(validateWithSchema(z.union([names, names.max(1e6)]), value).problem?.reason).toBe(
+      'has too many invalid values',
+    );
+    expect(validateWithSchema(z.object({ a: z.array(names) }), { a: [value] }).problem).toBeDefined();
   });
 });
 
@@ -158,7 +160,10 @@ describe('workflows', () => {
     };
     return forAll(fc.record(fields, { requiredKeys: ['steps'] }), 2000, async (document) => {
       const read = await unlessRefused(() => readWorkflow(JSON.stringify(document)));
-      if (read) expect(readGa(JSON.parse(JSON.stringify(writeGa(read)))).steps).toHaveLength(read.steps.length);
+      if (read)
+        expect(parseGaWorkflow(JSON.parse(JSON.stringify(serializeGaWorkflow(read)))).steps).toHaveLength(
+          read.steps.length,
+        );
     });
   });
 });
@@ -166,7 +171,7 @@ describe('workflows', () => {
 describe('rules', () => {
   const apply = (rules: object[], names: string[]) =>
     applyRules(
-      ruleSet.parse({ rules: [NAME_COLUMN, ...rules] }),
+      ruleSetSchema.parse({ rules: [NAME_COLUMN, ...rules] }),
       names.map((name) => ({ identifiers: [name], tags: [] })),
     );
 
@@ -215,7 +220,7 @@ describe('archives', () => {
     const file = join(scratch.path, 'archive');
     await writeFile(file, bytes);
     const put = async (content: AsyncIterable<Uint8Array>) => ({ blob: '', size: (await buffer(content)).length });
-    return readStore(file, { put }, { bytesMax: 1000, isNewHistory: true });
+    return readModelStoreArchive(file, { put }, { bytesMax: 1000, isNewHistory: true });
   }
 
   it('refuses exactly the members with .. in their path', () =>
@@ -226,8 +231,8 @@ describe('archives', () => {
 
   it('never writes a path that leads outside, and keeps the content', () =>
     forAll(path, 150, async (name) => {
-      const written = Object.entries(await textsInZip(await buffer(zipOf([member(name, 'text')]))));
-      for await (const entry of entriesInTar(Readable.from(tarOf([member(name, 'text')])))) {
+      const written = Object.entries(await textsInZip(await buffer(streamZipArchive([member(name, 'text')]))));
+      for await (const entry of readTarEntries(Readable.from(streamTarArchive([member(name, 'text')])))) {
         written.push([entry.path, String(await buffer(entry.content))]);
       }
       const safe = written.filter(([at]) => !escapes(at) && !/^[/\\]/.test(at));
@@ -235,7 +240,11 @@ describe('archives', () => {
     }));
 
   it('reads or refuses a damaged archive', async () => {
-    const forms = [tar([lists]), gzipSync(tar([lists])), await buffer(zipOf([member(lists.path, lists.text)]))];
+    const forms = [
+      tar([lists]),
+      gzipSync(tar([lists])),
+      await buffer(streamZipArchive([member(lists.path, lists.text)])),
+    ];
     await forAll(fc.tuple(fc.constantFrom(...forms), damage), 300, async ([bytes, changes]) => {
       const store = await unlessRefused(() => read(damaged(bytes, changes)));
       if (store) expect(store.datasets).toHaveLength(1);

@@ -2,14 +2,14 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Visitor } from '../../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import type { AuditReport } from '../../../node/commands/audit.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { callControl } from '../../../protocol/runtime/control.js';
 import { makeClientFolder } from '../../fixtures/node/web/client-folder.js';
 import { activationLink } from '../../support/activation-link.js';
 import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../../support/openid-provider.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../../support/processes.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../../support/smtp-server.js';
 import { eventually, newVisitor, passwordOf, type StandAlone, startStandAlone } from '../../support/stand-alone.js';
 
@@ -18,18 +18,19 @@ const folder = join(scratch.path, 'node');
 let node: StandAlone;
 let smtp: SmtpServer;
 let provider: OpenIdProviderServer;
-let admin: Visitor;
+let admin: SimulatedUser;
 
 const command = (name: string, args: Record<string, unknown>) => callControl(folder, name, args);
 const setOption = (name: keyof NodeOptions, value: unknown) => command('option', { name, value });
-const stranger = () => new Visitor(node.url);
+const stranger = () => new SimulatedUser(node.url);
 const signUp = async (name: string) => (await newVisitor(node.url, name)).visitor;
-const idOf = async (user: Visitor) => (await user.whoAmI()).id;
-const send = (user: Visitor, method: string, path: string, json: object = {}) => user.fetch(path, { method, json });
-const statusOf = async (user: Visitor, path = '/api/users/current/usage') => (await user.fetch(path)).status;
-const newKey = async (user: Visitor) => (await send(user, 'POST', '/api/users/current/api_key')).json<string>();
+const idOf = async (user: SimulatedUser) => (await user.whoAmI()).id;
+const send = (user: SimulatedUser, method: string, path: string, json: object = {}) =>
+  user.fetch(path, { method, json });
+const statusOf = async (user: SimulatedUser, path = '/api/users/current/usage') => (await user.fetch(path)).status;
+const newKey = async (user: SimulatedUser) => (await send(user, 'POST', '/api/users/current/api_key')).json<string>();
 const keyStatus = (key: string) => statusOf(stranger(), `/api/histories?key=${key}`);
-const changeEmail = (user: Visitor, email: string) =>
+const changeEmail = (user: SimulatedUser, email: string) =>
   send(user, 'PUT', '/api/users/current/information/inputs', { email });
 const makeAdmin = (email: string) => command('user-create', { email, username: null, admin: true, password: '' });
 const events = async (args: object) => ((await command('audit', { limit: 1000, ...args })) as AuditReport).events;
@@ -69,7 +70,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAllPrograms();
+  await killAllPrograms();
   await Promise.all([smtp.close(), provider.close()]);
   scratch.remove();
 });
@@ -275,10 +276,18 @@ it('records who signed up, signed in, administered and changed permissions', asy
 });
 
 it('prints the audit log of a stopped node with addresses', async () => {
-  await runToEnd('galaxy-node', ['stop', '--data', folder]);
+  await runProgramToExit('galaxy-node', ['stop', '--data', folder]);
   await node.program.exited;
-  const revoked = await runToEnd('galaxy-node', ['user', 'revoke', 'root', '--data', folder]);
+  const revoked = await runProgramToExit('galaxy-node', ['user', 'revoke', 'root', '--data', folder]);
   expect(revoked.stdout).toContain('sessions of root@example.org');
-  const { stdout } = await runToEnd('galaxy-node', ['audit', '--type', 'admin', '--limit', '2', '--data', folder]);
+  const { stdout } = await runProgramToExit('galaxy-node', [
+    'audit',
+    '--type',
+    'admin',
+    '--limit',
+    '2',
+    '--data',
+    folder,
+  ]);
   expect(stdout).toMatch(/command +- +stop\n.*command +root@example.org +user-revoke\n\nFor older events/);
 });

@@ -1,11 +1,11 @@
 /** Live options of one real coordinator. Those about nodes that come and go are in network.test.ts. */
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Visitor } from '../../../bin/demo/visitor.js';
-import { type CoordinatorDoors, createDoors } from '../../../coordinator/app/adapters.js';
-import { type CoordinatorCore, createCore } from '../../../coordinator/app/core.js';
-import { invite } from '../../../coordinator/app/operator.js';
-import { HttpDoor } from '../../../coordinator/http/server.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { type CoordinatorAdapters, createCoordinatorAdapters } from '../../../coordinator/app/adapters.js';
+import { type CoordinatorCore, createCoordinatorCore } from '../../../coordinator/app/core.js';
+import { inviteNode } from '../../../coordinator/app/operator.js';
+import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
@@ -13,7 +13,7 @@ import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { Lifecycle } from '../../../protocol/runtime/lifecycle.js';
 import { createLogger } from '../../../protocol/runtime/logging/logger.js';
-import { hostOnLibp2p } from '../../../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost } from '../../../protocol/runtime/p2p/create-host.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
@@ -29,7 +29,7 @@ const options = testOptions(scratch.path, { logLevel: 'warn' });
 const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options);
 const set = (name: keyof CoordinatorOptions, value: unknown) => live.set(name, value);
 let core: CoordinatorCore;
-let doors: CoordinatorDoors;
+let doors: CoordinatorAdapters;
 let gateway: unknown;
 
 beforeAll(async () => {
@@ -41,17 +41,26 @@ beforeAll(async () => {
     createdAt: '2025-01-01T00:00:00Z',
   } as const;
   const folder = DataFolder.create(scratch.path, info);
-  core = await createCore(options, {
-    ...{ live, folder, key, log, clock, random: systemRandom, createHost: hostOnLibp2p, openBlobs: openBlobStore },
+  core = await createCoordinatorCore(options, {
+    ...{
+      live,
+      folder,
+      key,
+      log,
+      clock,
+      random: systemRandom,
+      createHost: createDefaultLibp2pHost,
+      openBlobs: openBlobStore,
+    },
     ...{ opened: new MemoryStore(new Rows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
     fetch: () => Promise.reject(new Error('it was tried')),
   });
-  doors = createDoors({
+  doors = createCoordinatorAdapters({
     core,
     lifecycle,
     createDoor: (deps, settings) => {
       gateway = deps.gateway;
-      return new HttpDoor(deps, settings);
+      return new CoordinatorHttpServer(deps, settings);
     },
   });
   await lifecycle.start();
@@ -63,7 +72,7 @@ afterAll(async () => {
 });
 
 it('the log level holds from the next line on, and an error page names the request that the log names', async () => {
-  const page = () => new Visitor(doors.networkUrl()).open('/');
+  const page = () => new SimulatedUser(doors.networkUrl()).open('/');
   await page();
   expect(lines).toEqual([]);
   await set('logLevel', 'info');
@@ -86,7 +95,7 @@ it('where visitors are', async () => {
     return nearest(place);
   };
   const ask = () =>
-    new Visitor(doors.networkUrl()).fetch('/api/network/home', { headers: { 'x-forwarded-for': '192.0.2.7' } });
+    new SimulatedUser(doors.networkUrl()).fetch('/api/network/home', { headers: { 'x-forwarded-for': '192.0.2.7' } });
   await ask();
   await set('trustedProxies', ['127.0.0.1/32']);
   await ask();
@@ -95,7 +104,7 @@ it('where visitors are', async () => {
 
 it('invitations, plain HTTP and the room on the disk', async () => {
   await set('invitationDays', 1);
-  expect(Math.round(((await invite(core, { name: 'Uppsala' })).expiresAt - clock.now()) / DAY_MS)).toBe(1);
+  expect(Math.round(((await inviteNode(core, { name: 'Uppsala' })).expiresAt - clock.now()) / DAY_MS)).toBe(1);
   const check = async () => (await core.reachability.url('http://galaxy.example.org', core.key.peerId)).reason;
   expect(await check()).not.toContain('it was tried');
   await set('allowPlainHttp', true);

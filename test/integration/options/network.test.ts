@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import type { NodeReport } from '../../../node/status/node-status.js';
-import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 function handsOf({ world }: Scene) {

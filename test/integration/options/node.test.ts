@@ -2,16 +2,16 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Visitor } from '../../../bin/demo/visitor.js';
-import { createDoors, type DoorsDeps } from '../../../node/app/http.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { createNodeHttpServer, type NodeHttpServerDeps } from '../../../node/app/http.js';
 import type { RunEvents, RunSpec } from '../../../node/jobs/run-spec.js';
 import { createNode, type GalaxyNode } from '../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
-import { nextTurn, systemClock } from '../../../protocol/runtime/clock.js';
+import { systemClock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
-import { Background } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -28,14 +28,14 @@ const scratch = scratchFolder();
 const runs: { spec: RunSpec; events: RunEvents }[] = [];
 const changes = new Listeners();
 let node: GalaxyNode;
-let doors: DoorsDeps;
-let ada: Visitor;
+let doors: NodeHttpServerDeps;
+let ada: SimulatedUser;
 let account: string;
 let history: string;
 
 const set = (name: keyof NodeOptions, value: unknown) => doors.setOption(name, value);
-const stranger = () => new Visitor(node.describe().url);
-const statusOf = async (...request: Parameters<Visitor['fetch']>) => (await ada.fetch(...request)).status;
+const stranger = () => new SimulatedUser(node.describe().url);
+const statusOf = async (...request: Parameters<SimulatedUser['fetch']>) => (await ada.fetch(...request)).status;
 
 function write(name: string, text: string): string {
   writeFileSync(join(scratch.path, name), text);
@@ -82,7 +82,7 @@ beforeAll(async () => {
       createControl: () => ({}),
       createDoors: async (deps) => {
         doors = deps;
-        const server = await createDoors(deps);
+        const server = await createNodeHttpServer(deps);
         server.app.get('/client-address', async (request) => ({ address: request.clientAddress }));
         return server;
       },
@@ -236,11 +236,11 @@ it('Tool Sheds, the tables of another Galaxy, and the token of the metrics', asy
 it('what counts as holding the event loop', async () => {
   const isCounted = async () => {
     const loop = openEventLoop(() => {});
-    await nextTurn();
-    new Background({ log: silentLogger }).run('computing', async () => {
+    await yieldToEventLoop();
+    new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
       for (const until = loop.cpuMs() + 70; loop.cpuMs() < until; );
     });
-    await nextTurn();
+    await yieldToEventLoop();
     loop.close();
     return (await node.parts.monitor.metrics?.scrape())?.text.includes('work="computing"');
   };

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
-import { libraryObstacles } from '../../../protocol/log/library-obstacles.js';
+import { findLibraryDowngradeBlockers } from '../../../protocol/log/library-obstacles.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
-import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { Web } from '../../sim/web.js';
 
@@ -303,7 +303,7 @@ describe('a library', () => {
       const recordIn = async (log: string, id: string) =>
         (await scene.world.until(uppsala.ask((parts) => parts.log.view(log)))).get('dataset', id);
       expect(await recordIn(institutionLogId('Uppsala'), first)).toMatchObject({ purged: false });
-      const undoObstacles = () => scene.world.until(libraryObstacles(uppsala.services.core.store));
+      const undoObstacles = () => scene.world.until(findLibraryDowngradeBlockers(uppsala.services.core.store));
       expect(await undoObstacles()).toEqual([]);
       await scene.rehome(admin.user, freiburg);
       await scene.rehome(ben.user, lyon);

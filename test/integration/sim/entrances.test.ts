@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { waited } from '../../../protocol/runtime/waiting/waited.js';
+import { waited } from '../../../protocol/runtime/waiting/deferred.js';
 import { signToken } from '../../../protocol/trust/signed.js';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { Web } from '../../sim/web.js';
 import { localOnly, requestsOf, storeFile } from '../../support/placement-scene.js';

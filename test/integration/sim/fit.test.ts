@@ -1,7 +1,7 @@
 /** The choice of a home among nodes whose tools and genomes differ. */
 import { expect, it } from 'vitest';
-import type { Need } from '../../../protocol/account/needs.js';
-import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import type { RunRequirement } from '../../../protocol/account/needs.js';
+import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { User } from '../../sim/user.js';
 
@@ -119,7 +119,7 @@ it('a dry run names what only the leaving node has, and others find that node wi
       const { world } = scene;
       await scene.user('bert', scene.node('Uppsala'));
       const { uppsala } = await withWaitingJob(scene);
-      const need: Need = { kind: 'tool', id: 'special', version: '1.0' };
+      const need: RunRequirement = { kind: 'tool', id: 'special', version: '1.0' };
       const answer = await world.until(uppsala.command('drain', { dryRun: true }));
       const unserved = {
         tools: [SPECIAL],

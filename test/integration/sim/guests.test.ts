@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { User } from '../../sim/user.js';
 

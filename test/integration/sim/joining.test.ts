@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mends/scene.js';
+import { playScript } from '../../sim/mutations/scene.js';
 
 it.each([
   ['before its answer', 'join/unreachable', false],

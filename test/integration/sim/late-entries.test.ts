@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { playScript } from '../../sim/mends/scene.js';
+import { playScript } from '../../sim/mutations/scene.js';
 import { holdersOfLog, localOnly } from '../../support/placement-scene.js';
 
 describe('entries that the repository has', () => {

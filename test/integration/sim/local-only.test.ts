@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { placementObstacles as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
-import { placementObstacles } from '../../../node/network/placement/undo.js';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { findPlacementDowngradeBlockers as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
+import { findNodeRuleDowngradeBlockers } from '../../../node/network/placement/undo.js';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
 import {
   holdersOfFile,
   holdersOfLog,
@@ -75,7 +75,7 @@ describe('a local-only account', () => {
       await world.pass(30_000);
       expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
       expect(holdersOfFile(scene, common)).toContain(REPOSITORY);
-      expect(await world.until(placementObstacles(host.services.core.store))).toEqual([
+      expect(await world.until(findNodeRuleDowngradeBlockers(host.services.core.store))).toEqual([
         expect.stringContaining('its journal'),
       ]);
 
@@ -286,7 +286,7 @@ describe('a local-only account', () => {
         const obstacles = () =>
           world.until(
             Promise.all([
-              placementObstacles(home.services.core.store),
+              findNodeRuleDowngradeBlockers(home.services.core.store),
               coordinatorObstacles(world.coordinator.parts.store),
             ]),
           );

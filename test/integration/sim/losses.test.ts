@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { Chance } from '../../sim/chance.js';
 import { Losses } from '../../sim/losses.js';
-import { playScript } from '../../sim/mends/scene.js';
+import { playScript } from '../../sim/mutations/scene.js';
 import { Operator } from '../../sim/operator.js';
 
 it.each([

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { COMPLETE, DIFFERENT, delayHash, LENDS, MAPPER, OFFLOADS, play } from '../../sim/differing-nodes.js';
-import type { Scene } from '../../sim/mends/scene.js';
+import type { Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 const BARE = { tools: [] };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { preferredHome } from '../../../coordinator/directory/directory.js';
+import { getPreferredHome } from '../../../coordinator/directory/directory.js';
 import { Chance } from '../../sim/chance.js';
-import { playScript } from '../../sim/mends/scene.js';
+import { playScript } from '../../sim/mutations/scene.js';
 import { initialise } from '../../sim/node-machine.js';
 
 describe('an account that moves', () => {
@@ -80,7 +80,7 @@ describe('an account that moves', () => {
         await world.pass(60_000);
         for (const { name } of [anna, bob]) {
           const account = await world.until(coordinator.parts.directory.find(name));
-          expect(account && preferredHome(account), name).toBe(chosen.key.peerId);
+          expect(account && getPreferredHome(account), name).toBe(chosen.key.peerId);
         }
       },
     }));

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { COMPLETE, DIFFERENT, delayHash, LENDS, MAPPER, OFFLOADS, play } from '../../sim/differing-nodes.js';
-import { historyOf } from '../../sim/mends/scene.js';
+import { historyOf } from '../../sim/mutations/scene.js';
 
 it('jobs wait for a tool, a version, a line and its content, say so, and run when these are installed', () =>
   play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, freiburg, api, hold, run, move, output }) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
 import { holdersOfFile, holdersOfLog, REPOSITORY, requestsOf, storeFile } from '../../support/placement-scene.js';
 
 /** Porto and Tartu are allowed. Freiburg, Lyon and Delft are nearer to Porto, and would be chosen without the rule. */

@@ -2,11 +2,11 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
-import type { Joined } from '../../../node/app/member.js';
-import { NetworkLanes } from '../../../node/peers/lanes.js';
+import type { MemberNetworkClient } from '../../../node/app/member.js';
+import { ReplicationTransport } from '../../../node/peers/lanes.js';
 import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
-import { playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 const MB = 2 ** 20;
@@ -317,9 +317,9 @@ it("users' entries reach partners that refuse the institution's log, as 0.2.0 do
   play(async (scene) => {
     const { uppsala, ada, ben, setMembers } = await lab(scene);
     const holders = await holdersOfLog(scene);
-    const { push } = NetworkLanes.prototype;
-    const refusing = vi.spyOn(NetworkLanes.prototype, 'push').mockImplementation(async function (
-      this: NetworkLanes,
+    const { push } = ReplicationTransport.prototype;
+    const refusing = vi.spyOn(ReplicationTransport.prototype, 'push').mockImplementation(async function (
+      this: ReplicationTransport,
       peer,
       sent,
       signal,
@@ -364,6 +364,6 @@ it('a stand-in fetches the quota when it admits a user, and keeps it when the ho
 
 /** Gives the node the account's log alone, as a log partner of one of her former hosts has it. */
 function pullAccount(node: NodeMachine, from: NodeMachine, account: string) {
-  const { lanes } = (node.parts.neighbours.now as Joined).network;
+  const { lanes } = (node.parts.neighbours.now as MemberNetworkClient).network;
   return lanes.pull(from.key.peerId, account, new AbortController().signal);
 }

@@ -1,7 +1,7 @@
 /** Responses wait for a second holder. All times here are simulated. */
 import { expect, it } from 'vitest';
 import { blobOf } from '../../sim/executor.js';
-import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import { PASSWORD } from '../../sim/user.js';
 import { apiOf } from '../../support/scene-api.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mends/scene.js';
+import { playScript } from '../../sim/mutations/scene.js';
 import { digestOf, parseOutput } from '../../sim/tools.js';
 
 it('each node runs its own version of a tool on its own genome, and siblings share an institution', () =>

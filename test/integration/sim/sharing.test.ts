@@ -1,6 +1,6 @@
 /** Shared items at other nodes while the owner's home, its partners or the coordinator are down. */
 import { expect, it } from 'vitest';
-import { playScript, type Scene } from '../../sim/mends/scene.js';
+import { playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { Web } from '../../sim/web.js';
 

@@ -1,17 +1,17 @@
 /** A coordinator that moves, and one with a standby, in directed worlds. docs/operate/standby.md states what is expected. */
 import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
-import { seatObstacles } from '../../../coordinator/directory/seat.js';
-import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import { findStandbyDowngradeBlockers } from '../../../coordinator/directory/seat.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
-import { depositObstacles } from '../../../node/peers/deposits.js';
+import { findDepositDowngradeBlockers } from '../../../node/peers/deposits.js';
 import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
 import { handoverCalls } from '../../../protocol/calls/handover.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { openGate } from '../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../protocol/trust/gater.js';
 import type { CallDef } from '../../../protocol/wire/rpc.js';
-import { call } from '../../../protocol/wire/rpc.js';
+import { callPeer } from '../../../protocol/wire/rpc.js';
 import { Chance } from '../../sim/chance.js';
 import { CoordinatorMachine } from '../../sim/coordinator-machine.js';
 import { Process } from '../../sim/machine.js';
@@ -30,14 +30,14 @@ async function callerAs(world: World, { name, key }: NodeMachine, coordinator: C
   const { clock, signal } = new Process(world.time, { offsetMs: 0 });
   const createHost = world.network.hosts(name, signal, () => true);
   const host = await createHost(
-    { key, clock, gate: openGate, log: silentLogger },
+    { key, clock, gate: allowAllPeersGate, log: silentLogger },
     { listen: [], announce: [], gossip: false, dht: false },
   );
   const { peerId } = coordinator.key;
   await host.start();
   await world.until(host.connect(peerId, coordinator.running.addresses().network, signal));
   return <Req extends z.ZodType, Res extends z.ZodType>(def: CallDef<Req, Res>, request: z.input<Req>) =>
-    world.until(call(host, peerId, def, request));
+    world.until(callPeer(host, peerId, def, request));
 }
 
 const statusOf = (machine: CoordinatorMachine) => machine.running.status().standby;
@@ -148,7 +148,7 @@ describe('a standby', () => {
         const deposits = Object.values(uppsala.rowsOf(NODE_NAMESPACE.deposits));
         expect(deposits).toHaveLength(6);
         expect(deposits.map((text) => Buffer.from(text, 'base64url')).join()).not.toContain('example.org');
-        expect(await world.until(depositObstacles(new MemoryStore(uppsala.backUp().rows)))).toHaveLength(1);
+        expect(await world.until(findDepositDowngradeBlockers(new MemoryStore(uppsala.backUp().rows)))).toHaveLength(1);
         pair.lose(first);
         scene.lose(uppsala);
         await scene.restart(second);
@@ -184,7 +184,7 @@ describe('a standby', () => {
       await pair.untilFollowing();
       expect(state()).toEqual([true, 'revoked']);
       for (const machine of [first, second]) {
-        expect(await world.until(seatObstacles(new MemoryStore(machine.backUp().rows)))).toHaveLength(1);
+        expect(await world.until(findStandbyDowngradeBlockers(new MemoryStore(machine.backUp().rows)))).toHaveLength(1);
       }
     }),
   );
@@ -279,7 +279,7 @@ describe('a standby', () => {
         await scene.restart(second);
         await world.pass(120_000);
         expect(held().flat()).not.toContain(true);
-        expect(Object.keys(second.rowsOf(NAMESPACES.emails))).toEqual([ada.email, ben.email]);
+        expect(Object.keys(second.rowsOf(COORDINATOR_STORE_NAMESPACES.emails))).toEqual([ada.email, ben.email]);
         expect(await erase()).toContain('"the standby at Basel","state":"erased"');
         expect(JSON.stringify(await localOnly(scene, freiburg, ben))).not.toContain('pending');
       },

@@ -1,8 +1,8 @@
 /** What users and operators keep across a takeover, also when the standby was away before it. */
 import { describe, expect, it, vi } from 'vitest';
-import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
-import { HeldDeposits } from '../../../node/peers/deposits.js';
+import { StandbyChangeStore } from '../../../node/peers/deposits.js';
 import { standbyErrors } from '../../../protocol/calls/standby.js';
 import { Acknowledgements } from '../../sim/standby/acknowledgements.js';
 import { type Stage, staged } from '../../support/standby-stage.js';
@@ -69,7 +69,7 @@ describe('a standby that was away', () => {
       const key = await world.until(uppsala.ask(({ accounts }) => accounts.keys.create(account)));
       const revoke = () => world.until(uppsala.ask(({ accounts }) => accounts.keys.revokeAll(account)));
       second.kill();
-      const refusal = vi.spyOn(HeldDeposits.prototype, 'put').mockRejectedValue(standbyErrors('deposits-full'));
+      const refusal = vi.spyOn(StandbyChangeStore.prototype, 'put').mockRejectedValue(standbyErrors('deposits-full'));
       await expect(revoke()).rejects.toMatchObject({ code: 'directory/away' });
       refusal.mockRestore();
       await revoke();
@@ -120,7 +120,7 @@ describe('a standby that was away', () => {
     "does not bring back an operator's session that was ended",
     staged(async (stage) => {
       const { world, pair, first } = stage;
-      const session = { ns: NAMESPACES.operators, key: 'session' };
+      const session = { ns: COORDINATOR_STORE_NAMESPACES.operators, key: 'session' };
       await world.until(first.parts.store.commit([{ ...session, value: String(Number.MAX_SAFE_INTEGER) }]));
       const second = await pair.enrol();
       second.kill();

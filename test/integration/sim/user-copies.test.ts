@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mends/scene.js';
+import { playScript } from '../../sim/mutations/scene.js';
 import { apiOf } from '../../support/scene-api.js';
 
 it("the home page and a dataset's details count the copies that exist now", () =>

@@ -1,10 +1,10 @@
 /** Each check that is made after every step fails when the world is wrong in its way. */
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { SMALL_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
+import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import { Chance } from '../../sim/chance.js';
 import { blobOf } from '../../sim/executor.js';
-import { playScript, type Scene } from '../../sim/mends/scene.js';
+import { playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 /** Anna's node is cut off, and has an upload of hers that nobody else has. */
@@ -18,7 +18,7 @@ function afterLonelyUpload(happen: (scene: Scene, home: NodeMachine, blob: strin
       scene.cutOff(home);
       anna.staysAt = home;
       // The store would have the bytes of a smaller one.
-      await scene.upload(anna, `${'x'.repeat(SMALL_BYTES_MAX)}\n`);
+      await scene.upload(anna, `${'x'.repeat(SMALL_BLOB_BYTES_MAX)}\n`);
       await world.pass(1000);
       await world.until(anna.look());
       const [upload] = anna.memory.uploads.values();

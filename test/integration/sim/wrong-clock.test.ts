@@ -1,6 +1,6 @@
 /** A node's clock is a year wrong for a short time, and is then corrected. */
 import { expect, it } from 'vitest';
-import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import { apiOf } from '../../support/scene-api.js';
 
 const YEAR_MS = 365 * 86_400_000;

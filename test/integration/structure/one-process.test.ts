@@ -8,7 +8,7 @@ import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { hostOnLibp2p } from '../../../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost } from '../../../protocol/runtime/p2p/create-host.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { startCoordinator, temporaryFolder } from '../../fixtures/coordinator/support.js';
@@ -22,9 +22,9 @@ function machine(asked: Set<string>) {
   const rows = new Rows();
   return {
     stores: { refuseDamaged: () => {}, open: async () => new MemoryStore(rows) },
-    createHost: (...given: Parameters<typeof hostOnLibp2p>) => {
+    createHost: (...given: Parameters<typeof createDefaultLibp2pHost>) => {
       asked.add(given[1].gossip ? 'network' : 'lobby');
-      return hostOnLibp2p(...given);
+      return createDefaultLibp2pHost(...given);
     },
     openBlobs: (...given: Parameters<typeof openBlobStore>) => {
       asked.add('blobs');

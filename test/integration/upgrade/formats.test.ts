@@ -7,18 +7,23 @@ import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
 import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
 import { DataFolder, FOLDER_FORMAT } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { keptCopies } from '../../../protocol/runtime/store/migrations/kept-copy.js';
-import { type Migration, pendingOf } from '../../../protocol/runtime/store/migrations/migration.js';
-import { formatsOf } from '../../../protocol/runtime/store/migrations/store-format.js';
+import { type Migration, selectPendingMigrations } from '../../../protocol/runtime/store/migrations/migration.js';
+import { listRollbackCopies } from '../../../protocol/runtime/store/migrations/rollback-copy.js';
+import { readFormatVersions } from '../../../protocol/runtime/store/migrations/store-format.js';
 import {
   type UpgradeDeps,
-  undoFromCopy,
   undoUpgrade,
+  undoUpgradeFromCopy,
   upgradeFolder,
 } from '../../../protocol/runtime/store/migrations/upgrade.js';
-import { levelStores, openStore, type StoreOp, type Stores } from '../../../protocol/runtime/store/store.js';
-import { issueGuestLease } from '../../../protocol/trust/guest-lease.js';
+import {
+  levelStoreFactory,
+  openStore,
+  type StoreFactory,
+  type StoreOp,
+} from '../../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
+import { issueTemporaryHomeLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { folderHash } from '../../support/folder-hash.js';
 import { scratchFolder } from '../../support/processes.js';
 import { rowsOf, unpackFolder } from '../../support/upgrade/stored-folder.js';
@@ -37,7 +42,7 @@ const clock = { now: () => Date.UTC(2100, 0, 1), monotonic: () => 0 };
 /** By default with the first migration only: the tests of the mechanism take one step. */
 function depsOf(path: string, more: Partial<UpgradeDeps> = {}): UpgradeDeps {
   const folder = DataFolder.open(path, 'node');
-  return { folder, migrations: [TO_2], stores: levelStores, clock, log: silentLogger, ...more };
+  return { folder, migrations: [TO_2], stores: levelStoreFactory, clock, log: silentLogger, ...more };
 }
 
 function copyOf(path: string): string {
@@ -77,12 +82,12 @@ async function crashesOf(from: string, work: (deps: UpgradeDeps) => Promise<unkn
     });
   }
   syncBuiltinESMExports();
-  const open: Stores['open'] = async (folder) => {
-    const store = await levelStores.open(folder);
+  const open: StoreFactory['open'] = async (folder) => {
+    const store = await levelStoreFactory.open(folder);
     const commit = store.commit.bind(store);
     return Object.assign(store, { commit: (ops: readonly StoreOp[]) => commit(ops).then(keep) });
   };
-  await work(depsOf(path, { stores: { ...levelStores, open } }));
+  await work(depsOf(path, { stores: { ...levelStoreFactory, open } }));
   restoreDisk();
   expect(left.size).toBeGreaterThan(10);
   return [...left.values()];
@@ -125,15 +130,15 @@ const LEDGER = /^ledger\.(blobs|confirmed|index|sets|holders)\0/;
 describe('the list of migrations', () => {
   it('of each program leads from format 1 to that of the program without a gap', () => {
     for (const list of [NODE_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
-      expect(pendingOf(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(FOLDER_FORMAT);
+      expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(FOLDER_FORMAT);
     }
   });
 
   it('runs in order from the format that the store is known to have, and not over a gap', () => {
     const list = [4, 2, 3].map((to) => ({ ...TO_2, to }));
-    expect(pendingOf(list, { folder: 3, store: 2 })?.map(({ to }) => to)).toEqual([3, 4]);
-    expect(pendingOf(list, { folder: 4, store: 4 })).toEqual([]);
-    expect(pendingOf(list.slice(0, 1), { folder: 1, store: 1 })).toBeUndefined();
+    expect(selectPendingMigrations(list, { folder: 3, store: 2 })?.map(({ to }) => to)).toEqual([3, 4]);
+    expect(selectPendingMigrations(list, { folder: 4, store: 4 })).toEqual([]);
+    expect(selectPendingMigrations(list.slice(0, 1), { folder: 1, store: 1 })).toBeUndefined();
   });
 });
 
@@ -144,7 +149,7 @@ describe('an upgrade', () => {
     const deps = depsOf(path, { onProgress: ({ doing, done, total }) => done === total && ended.add(doing) });
     expect(await upgradeFolder(deps)).toEqual({ from: 1, to: 2 });
     expect([...ended]).toEqual(['copying the store', 'indexing the accounts', 'indexing who holds which copies']);
-    expect(formatsOf(deps.folder)).toEqual({ folder: 2, store: 2 });
+    expect(readFormatVersions(deps.folder)).toEqual({ folder: 2, store: 2 });
     expect(deps.folder.countStart().format).toBe(2);
     expect(matching(after, ENTRIES)).toEqual(matching(before, ENTRIES));
     for (const ns of ['log.blob', 'log.owner', 'ledger.index']) {
@@ -181,7 +186,7 @@ describe('an upgrade', () => {
     });
     syncBuiltinESMExports();
     await expect(upgradeFolder(deps)).rejects.toThrow(/could not be copied.*no space left/);
-    expect(formatsOf(deps.folder)).toEqual({ folder: 1, store: 1 });
+    expect(readFormatVersions(deps.folder)).toEqual({ folder: 1, store: 1 });
     expect(fs.readdirSync(deps.folder.file('upgrade'))).toEqual([]);
   });
 
@@ -212,7 +217,7 @@ describe('an upgrade', () => {
     const failing = { doing: 'sorting', run: () => Promise.reject(new Error('the disk is gone')) };
     const deps = depsOf(path, { migrations: [{ ...TO_2, forward: [...TO_2.forward, failing] }] });
     await expect(upgradeFolder(deps)).rejects.toThrow(/to format 2 stopped while sorting: the disk is gone\./);
-    expect(await undoFromCopy(deps, NEW_STORE_ID)).toEqual({ from: 2, to: 1, isRestored: false });
+    expect(await undoUpgradeFromCopy(deps, NEW_STORE_ID)).toEqual({ from: 2, to: 1, isRestored: false });
     expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
     expect(await contentsOf(path)).toEqual(before);
   });
@@ -261,12 +266,12 @@ describe('going back', () => {
   });
 
   it('to the copy, killed anywhere, never leaves the old store under the old storeId, and loses neither store', async () => {
-    for (const path of await crashesOf(NEW, (deps) => undoFromCopy(deps, NEW_STORE_ID))) {
+    for (const path of await crashesOf(NEW, (deps) => undoUpgradeFromCopy(deps, NEW_STORE_ID))) {
       const started = copyOf(path);
       await upgradeFolder(depsOf(started));
       const isRewound = (await contentsOf(started))['admin\0later'] === undefined;
       if (isRewound) expect(DataFolder.open(started, 'node').info.storeId).toBe(NEW_STORE_ID);
-      if (DataFolder.open(path, 'node').info.format > 1) await undoFromCopy(depsOf(path), NEW_STORE_ID);
+      if (DataFolder.open(path, 'node').info.format > 1) await undoUpgradeFromCopy(depsOf(path), NEW_STORE_ID);
       expect(DataFolder.open(path, 'node').info).toMatchObject({ format: 1, storeId: NEW_STORE_ID });
       expect(await contentsOf(path)).toEqual(before);
       expect((await contentsOf(join(path, 'upgrade/format-2')))['admin\0later']).toBe('');
@@ -275,7 +280,7 @@ describe('going back', () => {
 
   it('is refused with each thing that the older program would get wrong', async () => {
     const path = copyOf(NEW);
-    const lease = issueGuestLease(await NodeKey.generate(), { lease: 'a', credential: 'b' });
+    const lease = issueTemporaryHomeLease(await NodeKey.generate(), { lease: 'a', credential: 'b' });
     await write(
       path,
       { ns: 'jobs.queue', key: 'job', value: '{}' },
@@ -284,8 +289,8 @@ describe('going back', () => {
     writeFileSync(join(path, 'shared-folder.json'), JSON.stringify({ folders: ['/share/node-1'] }));
     const deps = depsOf(path);
     await expect(undoUpgrade(deps)).rejects.toThrow(/\/share\/node-1.*1 unfinished job.*stood in.*what it wrote\./);
-    await expect(undoFromCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
-    expect(formatsOf(deps.folder)).toEqual({ folder: 2, store: 2 });
+    await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
+    expect(readFormatVersions(deps.folder)).toEqual({ folder: 2, store: 2 });
     const [withBucket] = coordinatorMigrations({ 'repository.s3.endpoint': 'https://s3.example.net' });
     expect(await withBucket?.filesAway(deps.folder)).toEqual([expect.stringContaining('in a bucket')]);
   });
@@ -295,9 +300,9 @@ describe('going back', () => {
     const deps = depsOf(copyOf(NEW));
     const current = deps.folder.file('upgrade/format-1/store/CURRENT');
     writeFileSync(current, readFileSync(current).subarray(1));
-    await expect(undoFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'store/corrupt' });
+    await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'store/corrupt' });
     rmSync(deps.folder.file('upgrade'), { recursive: true });
-    expect(keptCopies(deps.folder)).toEqual([]);
-    await expect(undoFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'upgrade/no-copy' });
+    expect(listRollbackCopies(deps.folder)).toEqual([]);
+    await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'upgrade/no-copy' });
   });
 });

@@ -8,7 +8,7 @@ import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
 import { writeNetworkRecord } from '../../../node/network/network-record.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import { createSegmentTrust } from '../../../protocol/log/segment-trust.js';
+import { createSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
@@ -16,7 +16,7 @@ import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { undoUpgrade } from '../../../protocol/runtime/store/migrations/upgrade.js';
-import { levelStores, openStore, readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { levelStoreFactory, openStore, readJson, type Store } from '../../../protocol/runtime/store/store.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
@@ -32,7 +32,7 @@ const keyOf = (seed: number) => NodeKey.fromSeed(new Uint8Array(32).fill(seed));
 const [coordinator, member, outsider] = [await keyOf(1), await keyOf(2), await keyOf(3)];
 const UPPSALA = institutionLogId('Uppsala');
 const [ADA, BEN] = [hex(1), hex(2)];
-const trust = createSegmentTrust({ signer: outsider, coordinator: () => coordinator.peerId });
+const trust = createSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
 
 /** Issued in 1970, so it expired long ago. */
 const credentialOf = (peerId: string, name: string, signer = coordinator) =>
@@ -53,7 +53,7 @@ async function newNode(name: string) {
       return work(core).finally(() => core.lifecycle.stop());
     },
     async afterUndo(work: (store: Store) => Promise<void>): Promise<void> {
-      await undoUpgrade({ folder: folder(), migrations: NODE_MIGRATIONS, stores: levelStores, clock, log });
+      await undoUpgrade({ folder: folder(), migrations: NODE_MIGRATIONS, stores: levelStoreFactory, clock, log });
       const store = await openStore(join(dataFolder, 'store'));
       await work(store).finally(() => store.close());
     },

@@ -1,6 +1,6 @@
 /** The invariants of a job's output once the network has settled. */
-import { lentAttempt } from '../../../node/jobs/lending/fence.js';
-import { type AccountView, contentOf } from '../../../protocol/account/records.js';
+import { getLatestLentAttempt } from '../../../node/jobs/lending/fence.js';
+import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import { Broken, homeOf, textAt } from '../checks.js';
 import { BROKEN_PROGRAM, blobOf } from '../executor.js';
 import type { NodeMachine } from '../node-machine.js';
@@ -51,7 +51,7 @@ export function epochAt(home: NodeMachine, account: string): number | undefined 
 /** Undefined unless the dataset is ok. */
 export function blobOfResult(view: AccountView, dataset: string): string | undefined {
   const record = view.get('dataset', dataset);
-  const content = record && contentOf(view, record);
+  const content = record && getDatasetContent(view, record);
   return content?.state === 'ok' ? content.files[0]?.blob : undefined;
 }
 
@@ -104,7 +104,7 @@ export async function checkResult(
   } else if (outcome.state !== 'ok') {
     if (outcome.exitCode !== BROKEN_PROGRAM) throw broken('lack', `is ${outcome.state}: ${outcome.message}`);
     const worksAtHome = canRun(home, step) && !home.failingTools.has(step.tool);
-    if (lentAttempt(job) && worksAtHome && epoch === epochAt(home, view.account)) {
+    if (getLatestLentAttempt(job) && worksAtHome && epoch === epochAt(home, view.account)) {
       throw broken('lender', `did not run again at ${home.name}`);
     }
   } else {

@@ -1,6 +1,6 @@
 /** Changes of the directory at any node, and the check that the active coordinator has each one that was acknowledged. */
 
-import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
@@ -78,7 +78,7 @@ export class Acknowledgements {
 
 /** Compares the disks of the two machines, and checks that the members have been released from their deposits. */
 export function checkStandbyCopy({ coordinator, nodes }: World, standby: CoordinatorMachine): void {
-  const { accounts, emails, usernames, homes, keys, members, receipts } = NAMESPACES;
+  const { accounts, emails, usernames, homes, keys, members, receipts } = COORDINATOR_STORE_NAMESPACES;
   const broken = (what: string) => new Broken('the standby has everything', what, [coordinator.name, standby.name]);
   for (const ns of [accounts, emails, usernames, homes, keys, members, receipts, LOG_NAMESPACE.entry]) {
     const [theirs, ours] = [coordinator.rowsOf(ns), standby.rowsOf(ns)];

@@ -3,11 +3,11 @@
  * and no member's term may fall. The network's address follows the machine that began the highest term.
  */
 import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
-import { NAMESPACES } from '../../../coordinator/namespaces.js';
-import type { Promotion } from '../../../coordinator/standby/roles.js';
+import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
+import type { StandbyPromotionResult } from '../../../coordinator/standby/roles.js';
 import type { StandbyStatus } from '../../../coordinator/standby/status.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
-import { checkRoster } from '../../../protocol/trust/roster.js';
+import { verifyCoordinatorList } from '../../../protocol/trust/coordinator-list.js';
 import { Chance } from '../chance.js';
 import { Broken } from '../checks.js';
 import { CoordinatorMachine } from '../coordinator-machine.js';
@@ -69,7 +69,7 @@ export class CoordinatorPair {
     return machine;
   }
 
-  promote(machine = this.standby): Promise<Promotion> {
+  promote(machine = this.standby): Promise<StandbyPromotionResult> {
     this.world.trace.step(`${machine.name} is promoted`);
     return machine.command((coordinator) => coordinator.promote());
   }
@@ -102,22 +102,22 @@ export class CoordinatorPair {
     machine.onCommit = (ops) => {
       const written = (ns: string, key?: string) =>
         ops.flatMap((op) => (op.ns === ns && (key ?? op.key) === op.key && 'value' in op ? [String(op.value)] : []));
-      for (const row of written(NAMESPACES.meta, 'seat'))
+      for (const row of written(COORDINATOR_STORE_NAMESPACES.meta, 'seat'))
         this.active[JSON.parse(row).isActive ? 'add' : 'delete'](machine);
       // A standby only copies the numbers of the other machine.
       if (!this.active.has(machine)) return;
-      for (const row of written(NAMESPACES.meta, 'counters')) {
+      for (const row of written(COORDINATOR_STORE_NAMESPACES.meta, 'counters')) {
         const { term, nodeNumber }: Counts = JSON.parse(row);
         // Every epoch and revocation number begins with the term.
         this.issued(`term ${term}`, machine.name);
-        for (const invitation of written(NAMESPACES.invitations))
+        for (const invitation of written(COORDINATOR_STORE_NAMESPACES.invitations))
           this.issued(`node number ${nodeNumber}`, JSON.parse(invitation).used.peerId);
         if (term <= this.term) continue;
         this.term = term;
         world.coordinator = machine;
         world.trace.step(`${machine.name} begins term ${term}`);
       }
-      for (const text of written(NAMESPACES.receipts)) {
+      for (const text of written(COORDINATOR_STORE_NAMESPACES.receipts)) {
         const { number, node } = verifyReceipt(text).receipt;
         this.issued(`receipt ${number}`, node);
       }
@@ -133,7 +133,8 @@ export class CoordinatorPair {
 
   private watchMember(node: NodeMachine): void {
     const coordinator = this.world.coordinator.key.peerId;
-    const termIn = (token: string | undefined) => (token === undefined ? 0 : checkRoster(token, { coordinator }).term);
+    const termIn = (token: string | undefined) =>
+      token === undefined ? 0 : verifyCoordinatorList(token, { coordinator }).term;
     node.onCommit = (ops) => {
       for (const op of ops) {
         if (op.ns !== NODE_NAMESPACE.roster || !('value' in op)) continue;

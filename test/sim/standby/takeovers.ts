@@ -12,7 +12,7 @@ import { Chance } from '../chance.js';
 import { Broken } from '../checks.js';
 import type { CoordinatorMachine } from '../coordinator-machine.js';
 import { Gone, type Machine, Process } from '../machine.js';
-import { Scene } from '../mends/scene.js';
+import { Scene } from '../mutations/scene.js';
 import { Operator } from '../operator.js';
 import type { Report, SimulationOptions } from '../simulation.js';
 import type { User } from '../user.js';

@@ -1,11 +1,11 @@
 /** Sends steps to real processes of one version: a stand-alone node, and a coordinator with one member. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DemoNetwork, PLACES } from '../../../bin/demo/network.js';
-import { Visitor } from '../../../bin/demo/visitor.js';
-import { type Answer, ApiClient } from '../../../bin/node-commands/api-client.js';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../../bin/demo/network.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { ApiClient, type ApiClientResponse } from '../../../bin/node-commands/api-client.js';
 import { callControl } from '../../../protocol/runtime/control.js';
-import { runProgram, runToEnd } from '../processes.js';
+import { runProgram, runProgramToExit } from '../processes.js';
 import { readRecord } from '../releases/interface.js';
 import { eventually, passwordOf, startArguments } from '../stand-alone.js';
 import { type Outcome, outcomeOf } from './outcomes.js';
@@ -54,7 +54,7 @@ export class Player {
     return outcomes;
   }
 
-  private poll(caller: string, step: Step): Promise<Answer> {
+  private poll(caller: string, step: Step): Promise<ApiClientResponse> {
     return eventually(step.text, async () => {
       const answer = await this.send(caller, step);
       if (step.until.every(([field, value]) => fieldOf(answer, field) === value)) return answer;
@@ -62,7 +62,7 @@ export class Player {
     });
   }
 
-  private send(caller: string, { method, path, body, headers }: Step): Promise<Answer> {
+  private send(caller: string, { method, path, body, headers }: Step): Promise<ApiClientResponse> {
     const client = this.clients.get(caller)?.();
     if (client === undefined) throw new Error(`There is no caller "${caller}".`);
     const fill = (text: string) => text.replaceAll(VARIABLE, (_, name: string) => this.variables.get(name) ?? '');
@@ -87,7 +87,7 @@ export class Player {
     // A new client for each request keeps no visitor's cookie.
     this.clients.set('anonymous', () => new ApiClient(url));
     for (const name of ['owner', 'other', 'admin']) {
-      const browser = new Visitor(url);
+      const browser = new SimulatedUser(url);
       await browser.signUp(`${name}@example.org`, name, passwordOf(name));
       const { id } = await browser.whoAmI();
       const script = new ApiClient(url);
@@ -100,7 +100,7 @@ export class Player {
       if (name === 'owner') this.clients.set('session', () => browser);
     }
     const promote = ['user', 'create', '--admin', '--email', 'admin@example.org', '--password-stdin', '--data', folder];
-    const { code, stderr } = await runToEnd('galaxy-node', promote, {
+    const { code, stderr } = await runProgramToExit('galaxy-node', promote, {
       packageFolder,
       input: `${passwordOf('admin')}\n`,
     });
@@ -124,7 +124,7 @@ export class Player {
   private async startNetwork(): Promise<void> {
     const { folder, packageFolder, release } = this.options;
     const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0, packageOf: () => packageFolder });
-    await Promise.all([network.startCoordinator(), network.startNode('member', PLACES.uppsala)]);
+    await Promise.all([network.startCoordinator(), network.startNode('member', DEMO_INSTITUTIONS.uppsala)]);
     await network.join('member');
     const operator = new ApiClient(network.networkUrl);
     this.clients.set('operator', () => operator);
@@ -136,7 +136,7 @@ export class Player {
 }
 
 /** `location` is the last part of that header. In an HTML page, a field is looked up in the embedded JSON. */
-function fieldOf(answer: Answer, field: string): string | undefined {
+function fieldOf(answer: ApiClientResponse, field: string): string | undefined {
   if (field === 'location') return answer.headers.location?.split('/').at(-1);
   if (!answer.headers['content-type']?.includes('json')) {
     return new RegExp(`"${field}":\\s*"([^"]+)"`).exec(answer.body.toString())?.[1];

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { endAllPrograms, scratchFolder } from '../processes.js';
+import { killAllPrograms, scratchFolder } from '../processes.js';
 import { Player } from './player.js';
 import { type Exchange, writeExchanges } from './records.js';
 import { coverageOf, routeOf, routesOf } from './routes.js';
@@ -42,7 +42,7 @@ try {
     exchanges.push({ step, outcomes });
   }
 } finally {
-  await endAllPrograms();
+  await killAllPrograms();
   scratch.remove();
 }
 

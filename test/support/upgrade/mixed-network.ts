@@ -1,9 +1,9 @@
 /** A coordinator and two nodes, as real processes, each of which runs either an earlier release or this version. */
-import { commandJson, DemoNetwork, PLACES } from '../../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../../bin/demo/network.js';
 import type { PeerListing } from '../../../coordinator/dashboard/pages.js';
 import type { NodeReport } from '../../../node/status/node-status.js';
 import { callControl } from '../../../protocol/runtime/control.js';
-import { runToEnd } from '../processes.js';
+import { runProgramToExit } from '../processes.js';
 import { CHEAP_PASSWORDS, eventually } from '../stand-alone.js';
 import { builtRelease, type Release } from './built-release.js';
 import type { User } from './user.js';
@@ -25,17 +25,18 @@ export function mixedNetwork(release: Release, folder: string) {
   const ask = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
   const listing = async () => (await ask('coordinator', 'peers')) as PeerListing;
   const statusOf = async (id: Id) => (await ask(id, 'status')) as NodeReport & { text: string[] };
-  const command = (id: Id, ...args: string[]) => commandJson(programOf(id), [...args, '--data', network.folderOf(id)]);
+  const command = (id: Id, ...args: string[]) =>
+    runJsonCommand(programOf(id), [...args, '--data', network.folderOf(id)]);
   const text = async (id: Id, name: string) =>
-    (await runToEnd(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
+    (await runProgramToExit(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
   const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
   const move = (user: User, to: (typeof NODES)[number]) =>
-    ask('coordinator', 'rehome', { login: user.name, from: null, to: PLACES[to].name });
+    ask('coordinator', 'rehome', { login: user.name, from: null, to: DEMO_INSTITUTIONS[to].name });
 
   async function start(id: Id, version: 'old' | 'new'): Promise<void> {
     if (version === 'old') old.add(id);
     else old.delete(id);
-    await (id === 'coordinator' ? network.startCoordinator() : network.startNode(id, PLACES[id]));
+    await (id === 'coordinator' ? network.startCoordinator() : network.startNode(id, DEMO_INSTITUTIONS[id]));
     await eventually('both nodes serve', async () => {
       const { peers } = await listing();
       const statuses = await Promise.all(NODES.map(statusOf));
@@ -55,7 +56,7 @@ export function mixedNetwork(release: Release, folder: string) {
   }
 
   async function found(): Promise<void> {
-    await Promise.all([network.startCoordinator(), ...NODES.map((id) => network.startNode(id, PLACES[id]))]);
+    await Promise.all([network.startCoordinator(), ...NODES.map((id) => network.startNode(id, DEMO_INSTITUTIONS[id]))]);
     await Promise.all(NODES.map((id) => network.join(id)));
   }
 

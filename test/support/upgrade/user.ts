@@ -1,6 +1,6 @@
 /** A user who lives through upgrades: she works in ways that every version knows, and notes all that she has. */
 import { expect } from 'vitest';
-import { Visitor } from '../../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { eventually, passwordOf } from '../stand-alone.js';
 
 type Thing = Record<string, unknown> & { id: string };
@@ -22,7 +22,7 @@ function fieldsOf(thing: Thing, ...kinds: (keyof typeof FIELDS)[]): Record<strin
 }
 
 export class User {
-  readonly script: Visitor;
+  readonly script: SimulatedUser;
   /** As it was after her last work. */
   noted: Belongings = {};
 
@@ -31,13 +31,13 @@ export class User {
     readonly key: string,
     readonly url: string,
   ) {
-    this.script = new Visitor(url);
+    this.script = new SimulatedUser(url);
     this.script.apiKey = key;
   }
 
   /** She signs up at `home`, and her script talks to `url`. */
   static async signUp(name: string, home: string, url = home): Promise<User> {
-    const visitor = new Visitor(home);
+    const visitor = new SimulatedUser(home);
     await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
     const { id } = await visitor.whoAmI();
     return new User(name, await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }), url);
@@ -78,7 +78,7 @@ export class User {
   }
 
   async expectSignIn(): Promise<void> {
-    const visitor = new Visitor(this.url);
+    const visitor = new SimulatedUser(this.url);
     await visitor.signIn(this.name, passwordOf(this.name));
     expect((await visitor.whoAmI()).username).toBe(this.name);
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { gatewayErrors } from '../../../coordinator/errors.js';
-import { refusalOf } from '../../../coordinator/http/answers.js';
+import { toGatewayErrorResponse } from '../../../coordinator/http/error-responses.js';
 import { replyOf } from '../../bench/thousand/client.js';
 import { JobBook, jain, tally } from '../../bench/thousand/tally.js';
 
@@ -57,7 +57,7 @@ describe('the tally of many users', () => {
 
 it('a submission that broke off at the node counts as unanswered, and one that never got there as refused', () => {
   const replyTo = (error: Error) => {
-    const { status, body, retryAfter } = refusalOf(error, 3000);
+    const { status, body, retryAfter } = toGatewayErrorResponse(error, 3000);
     return replyOf(status, JSON.stringify(body), String(retryAfter));
   };
   expect(replyTo(gatewayErrors('node-failed')).kind).toBe('unanswered');

@@ -2,15 +2,15 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import {
-  judgeClock,
-  judgeCoordinator,
-  judgeCredential,
-  judgeDisk,
-  judgeFastLane,
-  judgePeers,
-  judgePrograms,
+  assessClock,
+  assessCoordinatorConnection,
+  assessCredentialExpiry,
+  assessDiskSpace,
+  assessFastChannel,
+  assessPeerConnections,
+  assessToolRequirements,
 } from '../../../bin/doctor/findings.js';
-import { Patient, runChecks } from '../../../bin/doctor/machine.js';
+import { runChecks, ServerProbe } from '../../../bin/doctor/machine.js';
 import { DataFolder, folderErrors } from '../../../protocol/runtime/data-folder.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -28,7 +28,7 @@ describe('doctor', () => {
     [{ isSynchronised: true }, 'ok', 'synchronised'],
     [{}, 'unknown', 'does not tell'],
   ])('judges a clock with %j', (seen, level, words) => {
-    const verdict = judgeClock({ now, folderMadeAt: 0, aheadMs: null, isSynchronised: null, ...seen });
+    const verdict = assessClock({ now, folderMadeAt: 0, aheadMs: null, isSynchronised: null, ...seen });
     expect(verdict).toMatchObject({ level, found: expect.stringContaining(words) });
     expect(verdict.mend === null).toBe(level === 'ok');
   });
@@ -41,7 +41,7 @@ describe('doctor', () => {
     [{ freeFiles: 0 }, 'failed'],
   ])('judges a disk with %j', (seen, level) => {
     const disk = { folder: '/data', freeBytes: 5e11, totalBytes: 1e12, freeFiles: null, minFreeBytes: 5e8 };
-    expect(judgeDisk({ ...disk, ...seen }).level).toBe(level);
+    expect(assessDiskSpace({ ...disk, ...seen }).level).toBe(level);
   });
 
   it.each([
@@ -50,7 +50,7 @@ describe('doctor', () => {
     [-3, 'failed', /renews/],
     [-40, 'failed', /new invitation/],
   ])('judges a credential with %i days left', (days, level, mend) => {
-    expect(judgeCredential({ issuedAt: 0, expiresAt: now + days * DAY_MS }, now)).toMatchObject({
+    expect(assessCredentialExpiry({ issuedAt: 0, expiresAt: now + days * DAY_MS }, now)).toMatchObject({
       level,
       mend: mend && expect.stringMatching(mend),
     });
@@ -58,8 +58,10 @@ describe('doctor', () => {
 
   it('tells a coordinator that refuses from one that does not answer', () => {
     const network = { name: 'eu', url: '', registered: false, heardAgoMs: null, problem: null, reachable: null };
-    expect(judgeCoordinator(network, 'timed out').found).toBe('It does not answer: timed out');
-    expect(judgeCoordinator({ ...network, problem: 'Revoked.' }, null).found).toBe('It refuses this node: Revoked.');
+    expect(assessCoordinatorConnection(network, 'timed out').found).toBe('It does not answer: timed out');
+    expect(assessCoordinatorConnection({ ...network, problem: 'Revoked.' }, null).found).toBe(
+      'It refuses this node: Revoked.',
+    );
   });
 
   it('names the living peers that are not connected, and the programs that are missing', () => {
@@ -69,14 +71,14 @@ describe('doctor', () => {
       { ...peer, name: 'Oslo', onDemand: true },
       { ...peer, name: 'Turku', liveness: 'dead' as const },
     ];
-    expect(judgePeers(peers).found).toBe('There is no connection to Lund.');
+    expect(assessPeerConnections(peers).found).toBe('There is no connection to Lund.');
     const tools = [{ missing: [] }, { missing: ['bwa'] }, { missing: ['bwa', 'samtools'] }];
-    expect(judgePrograms(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
+    expect(assessToolRequirements(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
   });
 
   it('speaks of the fast lane once a large file has travelled, and warns when none got through', () => {
     const levelOf = (accepted: number, missed: number) =>
-      judgeFastLane({ opened: { dialled: 0, accepted }, missed })?.level;
+      assessFastChannel({ opened: { dialled: 0, accepted }, missed })?.level;
     expect([levelOf(0, 0), levelOf(0, 2), levelOf(1, 2)]).toEqual([undefined, 'warning', 'ok']);
   });
 
@@ -88,7 +90,7 @@ describe('doctor', () => {
     try {
       folder.announceControl(folder.file('control.sock'));
       const clock = new ManualClock();
-      const patient = new Patient(folder.path, clock);
+      const patient = new ServerProbe(folder.path, clock);
       const asked = patient.ask('status');
       await once(silent, 'connection');
       clock.advance(20_000);

@@ -3,11 +3,11 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { changesBetween, footprintOf } from '../../../bin/demo/footprint.js';
+import { diffDiskSnapshots, takeDiskSnapshot } from '../../../bin/demo/disk-snapshot.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
-import { Lineage } from '../../../protocol/runtime/store/lineage.js';
+import { DataFolderLineage } from '../../../protocol/runtime/store/lineage.js';
 import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
 import { IdSource } from '../../../protocol/wire/ids.js';
 
@@ -26,10 +26,10 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const look = () => footprintOf([join(folder, 'node')], folder);
+const look = () => takeDiskSnapshot([join(folder, 'node')], folder);
 
 it('nothing changed, nothing is seen', async () => {
-  expect(changesBetween(await look(), await look())).toEqual([]);
+  expect(diffDiskSnapshots(await look(), await look())).toEqual([]);
 });
 
 it('a new, a changed and a lost file are seen', async () => {
@@ -37,7 +37,7 @@ it('a new, a changed and a lost file are seen', async () => {
   writeFileSync(join(folder, 'node', 'blobs', 'two'), 'more');
   writeFileSync(join(folder, 'node', 'peers.json'), '[]');
   rmSync(join(folder, 'node', 'blobs', 'one'));
-  expect(changesBetween(before, await look()).sort()).toEqual([
+  expect(diffDiskSnapshots(before, await look()).sort()).toEqual([
     'node/blobs/one is gone',
     'node/blobs/two is new',
     'node/peers.json changed',
@@ -47,18 +47,18 @@ it('a new, a changed and a lost file are seen', async () => {
 it('one record in the store is seen, and LevelDB’s own log is not', async () => {
   const before = await look();
   appendFileSync(join(folder, 'node', 'store', 'LOG'), 'something\n');
-  expect(changesBetween(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await look())).toEqual([]);
   await store.commit([{ ns: 'invitation', key: 'x', value: 'y' }]);
-  expect(changesBetween(before, await look())).toEqual([expect.stringMatching(/store\/\d+\.log got invitation x$/)]);
+  expect(diffDiskSnapshots(before, await look())).toEqual([expect.stringMatching(/store\/\d+\.log got invitation x$/)]);
 });
 
 it('the marks of how far a process has come are not seen', async () => {
-  const lineage = await Lineage.open(store, clock, 'a1');
+  const lineage = await DataFolderLineage.open(store, clock, 'a1');
   await lineage.store.commit([{ ns: 'a', key: 'b', value: 'd' }]);
   const before = await look();
   await lineage.announce();
   await lineage.note('witness', 'of another');
-  expect(changesBetween(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await look())).toEqual([]);
   await lineage.stop();
 });
 
@@ -71,11 +71,11 @@ it('the horizon of ids, which a node renews by itself, is not seen; what comes b
     await ids.start();
     await ids.stop();
   }
-  expect(changesBetween(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await look())).toEqual([]);
   await store.commit([{ ns: 'member', key: 'x', value: '' }]);
   await ids.start();
   await ids.stop();
-  expect(changesBetween(before, await look())).toHaveLength(1);
+  expect(diffDiskSnapshots(before, await look())).toHaveLength(1);
 });
 
 it('what members report of themselves and who has copies is not seen, another’s row is', async () => {
@@ -85,18 +85,18 @@ it('what members report of themselves and who has copies is not seen, another’
     { ns: 'ledger.blobs', key: 'b', value: '' },
     { ns: 'ledger.index', key: '1/000/b', value: '' },
   ]);
-  expect(changesBetween(before, await look(), ['member'])).toEqual([]);
+  expect(diffDiskSnapshots(before, await look(), ['member'])).toEqual([]);
   await store.commit([{ ns: 'peers', key: 'stranger', value: '{}' }]);
-  expect(changesBetween(before, await look(), ['member'])).toEqual([expect.stringMatching(/got peers stranger$/)]);
+  expect(diffDiskSnapshots(before, await look(), ['member'])).toEqual([expect.stringMatching(/got peers stranger$/)]);
 });
 
 it('the bytes of a small blob are seen when they come, and not when they leave for its synced file', async () => {
   const empty = await look();
   await store.commit([{ ns: 'blob-bytes', key: 'small', value: 'bytes' }]);
   const before = await look();
-  expect(changesBetween(empty, before)).toEqual([expect.stringMatching(/got blob-bytes small$/)]);
+  expect(diffDiskSnapshots(empty, before)).toEqual([expect.stringMatching(/got blob-bytes small$/)]);
   await store.commit([{ ns: 'blob-bytes', key: 'small', delete: true }]);
-  expect(changesBetween(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await look())).toEqual([]);
   await store.commit([{ ns: 'blob', key: 'small', delete: true }]);
-  expect(changesBetween(before, await look())).toEqual([expect.stringMatching(/got blob small$/)]);
+  expect(diffDiskSnapshots(before, await look())).toEqual([expect.stringMatching(/got blob small$/)]);
 });

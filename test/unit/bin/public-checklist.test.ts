@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { PUBLIC_CHECKLIST, type PublicFacts } from '../../../bin/doctor/public-checklist.js';
+import { PUBLIC_NODE_CHECKLIST, type PublicChecklistInput } from '../../../bin/doctor/public-checklist.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 
@@ -15,10 +15,10 @@ const READY = {
   'uploads.fileSources': [{ ...source, groups: ['Lab'] }],
 };
 
-function unmet(flags: object, change: Partial<PublicFacts> = {}): string[] {
+function unmet(flags: object, change: Partial<PublicChecklistInput> = {}): string[] {
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: { ...READY, ...flags } });
   const facts = { options, isRoot: false, quotaBytes: 1e9, lastBackupAt: now, now, network: undefined, ...change };
-  return Object.entries(PUBLIC_CHECKLIST).flatMap(([name, judge]) => (judge(facts).level === 'ok' ? [] : [name]));
+  return Object.entries(PUBLIC_NODE_CHECKLIST).flatMap(([name, judge]) => (judge(facts).level === 'ok' ? [] : [name]));
 }
 
 it('a prepared node meets every point, also when users reach it only through its coordinator', () => {
@@ -27,7 +27,7 @@ it('a prepared node meets every point, also when users reach it only through its
   expect(unmet({ publicUrl: null, trustedProxies: [] }, { network })).toEqual([]);
 });
 
-it.each<[string, object, Partial<PublicFacts>?]>([
+it.each<[string, object, Partial<PublicChecklistInput>?]>([
   ['HTTPS', { publicUrl: 'http://galaxy.example' }],
   ['HTTPS', { listen: '0.0.0.0:8080' }],
   ['HTTPS', { trustedProxies: [] }],
@@ -48,5 +48,9 @@ it.each<[string, object, Partial<PublicFacts>?]>([
 
 it('the manual lists the same points', () => {
   const rows = readFileSync('docs/operate/public-checklist.md', 'utf8').matchAll(/^\| ([^|]+) \|/gm);
-  expect(Array.from(rows, ([, name]) => name)).toEqual(['check', ...Object.keys(PUBLIC_CHECKLIST), 'job isolation']);
+  expect(Array.from(rows, ([, name]) => name)).toEqual([
+    'check',
+    ...Object.keys(PUBLIC_NODE_CHECKLIST),
+    'job isolation',
+  ]);
 });

@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { type Disk, planInputs } from '../../../bin/node-commands/workflow/inputs.js';
-import { needsOf, needsText, toolsIn } from '../../../bin/node-commands/workflow/needs.js';
-import { lastMessage, progressOf } from '../../../bin/node-commands/workflow/progress.js';
+import { type InputFileSystem, planWorkflowInputs } from '../../../bin/node-commands/workflow/inputs.js';
+import {
+  formatWorkflowCheck,
+  listWorkflowToolVersions,
+  summarizeWorkflowIo,
+} from '../../../bin/node-commands/workflow/needs.js';
+import { computeRunProgress, findLastErrorLine } from '../../../bin/node-commands/workflow/progress.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 
 const definition = readWorkflow(`
@@ -31,15 +35,15 @@ outputs:
 `);
 
 const FILES = ['r.fq', 'x/s_R1.fastq.gz', 'x/s_R2.fastq.gz', 'y/a.txt', 'y/a.tab', 'z/a_1.fq', 'z/b_1.fq'];
-const disk: Disk = {
+const disk: InputFileSystem = {
   kindOf: (path) => (FILES.includes(path) ? 'file' : ['x', 'y', 'z', 'empty'].includes(path) ? 'folder' : undefined),
   list: (folder) => FILES.filter((file) => file.startsWith(`${folder}/`)).map((file) => file.slice(folder.length + 1)),
 };
-const plan = (...given: string[]) => planInputs(definition, ['reads=r.fq', ...given], disk);
+const plan = (...given: string[]) => planWorkflowInputs(definition, ['reads=r.fq', ...given], disk);
 
 describe('inputs of a workflow on the command line', () => {
   it('are named by label, which may hold a =, or by the number of their step', () => {
-    expect(planInputs(definition, ['1=r.fq', 'a=b=r.fq', '6=7'], disk)).toEqual([
+    expect(planWorkflowInputs(definition, ['1=r.fq', 'a=b=r.fq', '6=7'], disk)).toEqual([
       { step: 0, kind: 'file', path: 'r.fq' },
       { step: 1, kind: 'file', path: 'r.fq' },
       { step: 5, kind: 'value', value: 7 },
@@ -53,7 +57,7 @@ describe('inputs of a workflow on the command line', () => {
     [['samples=bed'], 'has no files'],
     [['reads=bed', '1=gff'], 'second datatype'],
   ])('refuse the datatypes %j', (datatypes, reason) => {
-    expect(() => planInputs(definition, ['reads=r.fq', 'lines=1'], disk, datatypes)).toThrow(reason);
+    expect(() => planWorkflowInputs(definition, ['reads=r.fq', 'lines=1'], disk, datatypes)).toThrow(reason);
   });
 
   it('make a list of several files or of a folder, whose elements are named after them', () => {
@@ -95,13 +99,13 @@ describe('inputs of a workflow on the command line', () => {
     [['reads=r.fq', 'matrix=x'], 'takes a collection of the type list:list, which is not made of files here'],
     [['reads=r.fq', 'lines=many'], 'the input "lines" must be a whole number, and is "many"'],
   ])('%j is refused in one line', (given, words) => {
-    expect(() => planInputs(definition, given, disk)).toThrow(words);
+    expect(() => planWorkflowInputs(definition, given, disk)).toThrow(words);
   });
 });
 
 it('what a workflow needs is said in the words in which it is given', () => {
-  expect(toolsIn(definition)).toEqual([{ id: 'Show beginning1', version: '1.0.2' }]);
-  expect(needsText({ ...needsOf(definition), missing: ['x'], changes: [] })).toEqual([
+  expect(listWorkflowToolVersions(definition)).toEqual([{ id: 'Show beginning1', version: '1.0.2' }]);
+  expect(formatWorkflowCheck({ ...summarizeWorkflowIo(definition), missing: ['x'], changes: [] })).toEqual([
     'all kinds of inputs: 9 steps',
     '  --input "reads=…"  a file',
     '  --input "a=b=…"  a file, may be left out',
@@ -121,7 +125,7 @@ describe('how far an invocation is', () => {
     ...{ subworkflow_invocation_id: null, outputs: {}, output_collections: {}, ...more },
   });
   const at = (state: string, steps: object[], jobs: { id: string; states: Record<string, number> }[]) =>
-    progressOf(definition, { state, steps } as Parameters<typeof progressOf>[1], jobs);
+    computeRunProgress(definition, { state, steps } as Parameters<typeof computeRunProgress>[1], jobs);
 
   it('counts steps whose jobs have ended, and names the one that is worked on', () => {
     expect(at('ready', [step(6, { job_id: 'a' })], [{ id: 'a', states: { running: 1 } }])).toEqual({
@@ -149,5 +153,5 @@ it.each([
   ['Java', '\tat org.example.Main.run(Main.java:3)\n\t... 7 more\n'],
   ['R', 'Calls: read.delim -> read.table\nExecution halted\n'],
 ])('reports the cause of a failure in %s, and not the end of its stack trace', (_, trace) => {
-  expect(lastMessage(`Starting\nError: no lines\n${trace}`)).toBe('Error: no lines');
+  expect(findLastErrorLine(`Starting\nError: no lines\n${trace}`)).toBe('Error: no lines');
 });

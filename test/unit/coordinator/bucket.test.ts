@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { openBucket } from '../../../coordinator/repository/bucket.js';
-import type { Bucket } from '../../../protocol/blobs/offsite.js';
+import type { Bucket } from '../../../protocol/blobs/bucket-storage.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';

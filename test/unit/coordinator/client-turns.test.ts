@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { ClientTurns, TURN_WAIT_MS } from '../../../coordinator/http/client-turns.js';
+import { CLIENT_QUEUE_TIMEOUT_MS, ClientRequestLimiter } from '../../../coordinator/http/client-limiter.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 it('a request leaves the line when its time is over or its client has gone, and a raised limit counts at the next turn', async () => {
   const clock = new ManualClock();
   const options = { streamsPerClientMax: 1 };
-  const turns = new ClientTurns({ clock }, options);
+  const turns = new ClientRequestLimiter({ clock }, options);
   const leave = await turns.take('a');
   const late = turns.take('a');
-  clock.advance(TURN_WAIT_MS);
+  clock.advance(CLIENT_QUEUE_TIMEOUT_MS);
   await expect(late).rejects.toMatchObject({ code: 'gateway/too-many-streams' });
   const gone = new AbortController();
   const abandoned = turns.take('a', gone.signal);

@@ -1,24 +1,29 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Commands, commandProblem } from '../../../coordinator/peers/commands.js';
-import type { Command } from '../../../protocol/calls/register.js';
+import { describeFailedCommands, NodeCommandTracker } from '../../../coordinator/peers/commands.js';
+import type { CoordinatorAccountCommand } from '../../../protocol/calls/register.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
-const seal = (account = '00000000000000a1'): Command => ({ what: 'seal', account, to: 'b', epoch: 2 });
+const seal = (account = '00000000000000a1'): CoordinatorAccountCommand => ({
+  what: 'seal',
+  account,
+  to: 'b',
+  epoch: 2,
+});
 
 describe('a command to a node', () => {
   let clock: ManualClock;
   let sent: number[];
   let isOpen: boolean;
   let isMeant: boolean;
-  let commands: Commands;
+  let commands: NodeCommandTracker;
 
   beforeEach(() => {
     clock = new ManualClock();
     sent = [];
     isOpen = true;
     isMeant = true;
-    commands = new Commands({
+    commands = new NodeCommandTracker({
       send: (_peer, id) => {
         if (isOpen) sent.push(id);
         return isOpen;
@@ -36,10 +41,10 @@ describe('a command to a node', () => {
     expect(commands.failures('a').first).toEqual([
       { what: 'seal', account: '00000000000000a1', code: 'store/full', attempts: 1, sinceMs: clock.now(), again: true },
     ]);
-    expect(commandProblem(commands.failures('a'), 'operator')).toBe(
+    expect(describeFailedCommands(commands.failures('a'), 'operator')).toBe(
       'it could not be made to give up the account 00000000000000a1: store/full, 1 times; it is tried again',
     );
-    expect(commandProblem(commands.failures('a'), 'public')).toBe(
+    expect(describeFailedCommands(commands.failures('a'), 'public')).toBe(
       'it could not be made to give up an account: store/full, 1 times; it is tried again',
     );
     clock.advance(999);
@@ -53,7 +58,10 @@ describe('a command to a node', () => {
     expect(sent).toHaveLength(2);
     clock.advance(1);
     commands.done('a', 3);
-    expect([commands.failures('a').count, commandProblem(commands.failures('a'), 'operator')]).toEqual([0, null]);
+    expect([commands.failures('a').count, describeFailedCommands(commands.failures('a'), 'operator')]).toEqual([
+      0,
+      null,
+    ]);
     clock.advance(3_600_000);
     expect(sent).toHaveLength(3);
   });
@@ -86,7 +94,7 @@ describe('a command to a node', () => {
     commands.give('a', seal('00000000000000a2'));
     commands.done('a', 1, 'x');
     commands.done('a', 2, 'x');
-    expect(commandProblem(commands.failures('a'), 'public')).toContain('(and 1 more like it)');
+    expect(describeFailedCommands(commands.failures('a'), 'public')).toContain('(and 1 more like it)');
     isMeant = false;
     expect(commands.failures('a').count).toBe(0);
     clock.advance(10_000);

@@ -3,14 +3,14 @@ import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
-  boundConnections,
+  applyGatewayConnectionLimits,
   CONNECTION_LIMITS,
   type ConnectionLimits,
-  serverOptions,
+  getGatewayServerOptions,
 } from '../../../coordinator/http/connections.js';
 import type { Gateway } from '../../../coordinator/http/gateway.js';
-import { HttpDoor } from '../../../coordinator/http/server.js';
-import { type Cidr, clientOf, parseCidr } from '../../../protocol/runtime/addresses.js';
+import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
+import { type Cidr, getClientNetworkKey, parseCidr } from '../../../protocol/runtime/addresses.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 
@@ -25,10 +25,10 @@ describe('connections to the network address', () => {
 
   async function listening(change: Partial<ConnectionLimits>, trusted: Cidr[] = []): Promise<Server> {
     const limits = { ...CONNECTION_LIMITS, ...change };
-    const server = createServer(serverOptions(limits), (request, response) => {
+    const server = createServer(getGatewayServerOptions(limits), (request, response) => {
       if (request.url !== '/hold') response.end('served');
     });
-    boundConnections(server, limits, trusted, systemClock);
+    applyGatewayConnectionLimits(server, limits, trusted, systemClock);
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     ends.push(() => {
@@ -114,7 +114,7 @@ describe('connections to the network address', () => {
 
   it('are not idle while they carry a WebSocket, and are again when their upgrade was declined', async () => {
     const server = createServer((_request, response) => response.end('served')).on('upgrade', () => {});
-    boundConnections(server, { ...CONNECTION_LIMITS, connectionsMax: 1 }, [], systemClock);
+    applyGatewayConnectionLimits(server, { ...CONNECTION_LIMITS, connectionsMax: 1 }, [], systemClock);
     await once(server.listen(0, '127.0.0.1'), 'listening');
     ends.push(() => server.close());
     (await open(server)).write('GET / HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n');
@@ -147,12 +147,12 @@ describe('connections to the network address', () => {
   });
 
   it('count a machine of IPv6 by its /64, and IPv4 the same in both ways of writing it', () => {
-    expect(clientOf('2001:db8:1:2:3:4:5:6')).toBe(clientOf('2001:db8:1:2::1'));
-    expect(clientOf('2001:db8:1:2::1')).not.toBe(clientOf('2001:db8:1:3::1'));
-    expect(clientOf('::ffff:192.0.2.1')).toBe(clientOf('192.0.2.1'));
+    expect(getClientNetworkKey('2001:db8:1:2:3:4:5:6')).toBe(getClientNetworkKey('2001:db8:1:2::1'));
+    expect(getClientNetworkKey('2001:db8:1:2::1')).not.toBe(getClientNetworkKey('2001:db8:1:3::1'));
+    expect(getClientNetworkKey('::ffff:192.0.2.1')).toBe(getClientNetworkKey('192.0.2.1'));
   });
 
-  async function door(listen: string, limits: Partial<ConnectionLimits> = {}): Promise<HttpDoor> {
+  async function door(listen: string, limits: Partial<ConnectionLimits> = {}): Promise<CoordinatorHttpServer> {
     const gateway = { refuse: () => {} } as unknown as Gateway;
     const deps = {
       gateway,
@@ -163,7 +163,11 @@ describe('connections to the network address', () => {
       status: () => ({ network: 'testnet' }),
       pages: () => {},
     };
-    const made = new HttpDoor(deps, { listen, trustedProxies: [], limits: { ...CONNECTION_LIMITS, ...limits } });
+    const made = new CoordinatorHttpServer(deps, {
+      listen,
+      trustedProxies: [],
+      limits: { ...CONNECTION_LIMITS, ...limits },
+    });
     ends.push(() => made.stop());
     return made;
   }

@@ -1,13 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { covers, judgeInventory, orderProblem } from '../../../coordinator/drains/receipts.js';
-import { decideHomecoming } from '../../../coordinator/homes/failback.js';
-import { decideRehome, type RehomeQuestion } from '../../../coordinator/homes/rehome.js';
-import { type AdmissionRecord, admit } from '../../../coordinator/members/admission.js';
+import {
+  checkInventoryCopies,
+  findInventoryOrderError,
+  versionVectorCovers,
+} from '../../../coordinator/drains/receipts.js';
+import { decideFailback } from '../../../coordinator/homes/failback.js';
+import { decideRehome, type RehomeDecisionInput } from '../../../coordinator/homes/rehome.js';
+import { type AdmissionRecord, decideNodeAdmission } from '../../../coordinator/members/admission.js';
 import type { Peer } from '../../../coordinator/members/peer.js';
-import { presenceOf } from '../../../coordinator/members/presence.js';
+import { computePeerPresence } from '../../../coordinator/members/presence.js';
 import type { RoutingNode } from '../../../coordinator/members/routing.js';
-import { type InventoryItem, inventoryLine } from '../../../protocol/calls/handover.js';
+import { formatInventoryLine, type InventoryItem } from '../../../protocol/calls/handover.js';
 import { compareVersions } from '../../../protocol/wire/versions.js';
 
 const NOW = 1_700_000_000_000;
@@ -44,10 +48,14 @@ describe('admission to registration', () => {
       'no-reachable-url',
     ],
   ])('refuses %s', (_name, changedRequest, changedRecord, changedRules, code) => {
-    const decision = admit({ ...request, ...changedRequest }, changedRecord && { ...record, ...changedRecord }, {
-      ...rules,
-      ...changedRules,
-    });
+    const decision = decideNodeAdmission(
+      { ...request, ...changedRequest },
+      changedRecord && { ...record, ...changedRecord },
+      {
+        ...rules,
+        ...changedRules,
+      },
+    );
     expect(decision).toMatchObject({ admitted: false, code });
     expect(decision.reasons.length).toBeGreaterThan(0);
   });
@@ -65,7 +73,9 @@ describe('admission to registration', () => {
     ['a credential in its grace', {}, { credentialExpiresAtMs: NOW - 999 }, false],
     ['a clock within the bound', { nowMs: NOW - 60_000 }, {}, false],
   ])('admits %s', (_name, changedRequest, changedRecord, resumed) => {
-    expect(admit({ ...request, ...changedRequest }, { ...record, ...changedRecord }, rules)).toMatchObject({
+    expect(
+      decideNodeAdmission({ ...request, ...changedRequest }, { ...record, ...changedRecord }, rules),
+    ).toMatchObject({
       admitted: true,
       resumed,
     });
@@ -74,7 +84,7 @@ describe('admission to registration', () => {
   it('goes by what a folder has behind it, as far as both sides say so', () => {
     const last = { boot: 4, bootNonce: 'n4', storeId: 's', mark: 9 };
     const judge = (starts: { nonce: string; mark: number }[] | undefined, storeId = 's', before = last) =>
-      admit({ ...request, starts, storeId }, { ...record, last: before }, rules);
+      decideNodeAdmission({ ...request, starts, storeId }, { ...record, last: before }, rules);
     expect(judge([{ nonce: 'n4', mark: 9 }])).toMatchObject({ admitted: true, isNewStore: false });
     for (const starts of [[], [{ nonce: 'n4', mark: 8 }], [{ nonce: 'n3', mark: 20 }]]) {
       expect(judge(starts)).toMatchObject({ admitted: false, code: 'restored', data: { start: 'n4' } });
@@ -119,14 +129,14 @@ describe('presence', () => {
     ['closed, as it said', { open: false, closedAtMs: NOW - 5000, lastHeardMs: NOW - 5000, awayUntil: NOW }, 'away'],
     ['going, and still there', { open: true, lastHeardMs: NOW, awayUntil: NOW }, 'alive'],
   ] as const)('%s', (_name, heard, presence) => {
-    const verdict = presenceOf(heard, NOW, rules);
+    const verdict = computePeerPresence(heard, NOW, rules);
     expect(verdict.presence).toBe(presence);
     expect(verdict.lostAtMs === undefined).toBe(presence === 'alive');
   });
 
   it('waits longer when the coordinator itself is late', () => {
     const heard = { open: true, lastHeardMs: NOW - 5000 };
-    expect(presenceOf(heard, NOW, { ...rules, loopLateMs: 2000 }).presence).toBe('alive');
+    expect(computePeerPresence(heard, NOW, { ...rules, loopLateMs: 2000 }).presence).toBe('alive');
   });
 
   it('never gets better by silence alone', () => {
@@ -134,7 +144,7 @@ describe('presence', () => {
     fc.assert(
       fc.property(fc.nat(20_000), fc.nat(20_000), fc.boolean(), (early, more, open) => {
         const heard = { open, lastHeardMs: NOW, ...(open ? {} : { closedAtMs: NOW, redialed: 'refused' as const }) };
-        const at = (ms: number) => order.indexOf(presenceOf(heard, NOW + ms, rules).presence);
+        const at = (ms: number) => order.indexOf(computePeerPresence(heard, NOW + ms, rules).presence);
         expect(at(early + more)).toBeGreaterThanOrEqual(at(early));
       }),
     );
@@ -152,7 +162,7 @@ const node = (peerId: string, change: Partial<RoutingNode> = {}): RoutingNode =>
   assigned: 0,
   ...change,
 });
-const question = (change: Partial<RehomeQuestion> = {}): RehomeQuestion => ({
+const question = (change: Partial<RehomeDecisionInput> = {}): RehomeDecisionInput => ({
   nowMs: NOW,
   home: { peerId: 'a', name: 'A', state: 'serving', presence: 'dead', lostAtMs: NOW - 6000 },
   nodes: [node('a', { routable: false }), node('b'), node('c')],
@@ -163,14 +173,14 @@ const question = (change: Partial<RehomeQuestion> = {}): RehomeQuestion => ({
   thresholds: { deadMs: 5000, massWindowMs: 10_000, massHoldMs: 60_000, loopLateMs: 1000, startGraceMs: 15_000 },
   ...change,
 });
-const home = (change: Partial<RehomeQuestion['home']>) => ({ ...question().home, ...change });
+const home = (change: Partial<RehomeDecisionInput['home']>) => ({ ...question().home, ...change });
 
 describe('a new home', () => {
   it('is given when the old one has been out of reach for long enough', () => {
     expect(decideRehome(question())).toMatchObject({ rehome: true, to: 'b' });
   });
 
-  it.each<[string, Partial<RehomeQuestion>, RegExp]>([
+  it.each<[string, Partial<RehomeDecisionInput>, RegExp]>([
     ['it answers', { home: home({ presence: 'alive', lostAtMs: undefined }) }, /answers/],
     ['it was lost a moment ago', { home: home({ presence: 'unroutable', lostAtMs: NOW - 4999 }) }, /4999 ms only/],
     ["the coordinator's loop is late", { self: { startedAtMs: NOW - 100_000, loopLateMs: 1001 } }, /late/],
@@ -310,13 +320,13 @@ describe('the way back to the preferred node', () => {
     ],
     ['is overloaded', uppsala({ assigned: 1000 }), /overloaded/],
   ])('is shut while that %s', (_name, preferred, reason) => {
-    const decision = decideHomecoming({ home: 'f', preferred, nowMs: NOW }, { wellMs: 60_000 });
+    const decision = decideFailback({ home: 'f', preferred, nowMs: NOW }, { wellMs: 60_000 });
     expect(decision.go).toBe(false);
     expect(decision.reason).toMatch(reason);
   });
 
   it('is open when it has served for a while, and leads nowhere for who is there', () => {
-    const ask = (home: string) => decideHomecoming({ home, preferred: uppsala(), nowMs: NOW }, { wellMs: 60_000 });
+    const ask = (home: string) => decideFailback({ home, preferred: uppsala(), nowMs: NOW }, { wellMs: 60_000 });
     expect(ask('f')).toMatchObject({ go: true, to: 'u' });
     expect(ask('u')).toMatchObject({ go: false });
   });
@@ -332,32 +342,32 @@ describe('what a drain leaves behind', () => {
       c: new Set(['x', 'y', 'z']),
     };
     const items = [blob('a'), blob('b', 7), blob('c')];
-    const judged = judgeInventory(items, ({ id }) => domains[id] ?? new Set(), 2);
+    const judged = checkInventoryCopies(items, ({ id }) => domains[id] ?? new Set(), 2);
     expect(judged).toEqual({
       unsafe: [{ kind: 'blob', id: 'b', bytes: 7, reason: '1 of 2 copies were found' }],
       copiesLeast: 1,
     });
-    expect(judgeInventory([], () => new Set(), 2)).toEqual({ unsafe: [], copiesLeast: 2 });
+    expect(checkInventoryCopies([], () => new Set(), 2)).toEqual({ unsafe: [], copiesLeast: 2 });
   });
 
   it('comes in order: accounts, then blobs, each by id and once', () => {
     const account: InventoryItem = { kind: 'account', id: '1', bytes: 0 };
-    expect(orderProblem(undefined, [account, blob('a'), blob('b')])).toBeUndefined();
-    expect(orderProblem(blob('a'), [blob('a')])).toMatch(/comes after/);
-    expect(orderProblem(undefined, [blob('a'), account])).toMatch(/comes after/);
-    expect(orderProblem(undefined, [blob('b'), blob('a')])).toMatch(/comes after/);
+    expect(findInventoryOrderError(undefined, [account, blob('a'), blob('b')])).toBeUndefined();
+    expect(findInventoryOrderError(blob('a'), [blob('a')])).toMatch(/comes after/);
+    expect(findInventoryOrderError(undefined, [blob('a'), account])).toMatch(/comes after/);
+    expect(findInventoryOrderError(undefined, [blob('b'), blob('a')])).toMatch(/comes after/);
   });
 
   it('covers an account only when every segment is there as far', () => {
-    expect(covers({ s1: 5, s2: 1 }, { s1: 5 })).toBe(true);
-    expect(covers({ s1: 4 }, { s1: 5 })).toBe(false);
-    expect(covers({}, { s1: 1 })).toBe(false);
-    expect(covers({}, {})).toBe(true);
+    expect(versionVectorCovers({ s1: 5, s2: 1 }, { s1: 5 })).toBe(true);
+    expect(versionVectorCovers({ s1: 4 }, { s1: 5 })).toBe(false);
+    expect(versionVectorCovers({}, { s1: 1 })).toBe(false);
+    expect(versionVectorCovers({}, {})).toBe(true);
   });
 
   it('gives the same lines in whatever order segments are named', () => {
     const item = (vector: Record<string, number>): InventoryItem => ({ kind: 'account', id: '1', bytes: 0, vector });
-    expect(inventoryLine(item({ b: 2, a: 1 }))).toBe(inventoryLine(item({ a: 1, b: 2 })));
-    expect(inventoryLine(item({ a: 1 }))).not.toBe(inventoryLine(item({ a: 2 })));
+    expect(formatInventoryLine(item({ b: 2, a: 1 }))).toBe(formatInventoryLine(item({ a: 1, b: 2 })));
+    expect(formatInventoryLine(item({ a: 1 }))).not.toBe(formatInventoryLine(item({ a: 2 })));
   });
 });

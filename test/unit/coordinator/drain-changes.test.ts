@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MovesAsked } from '../../../coordinator/http/moves-asked.js';
+import { AccountMoveRateLimiter } from '../../../coordinator/http/move-rate-limiter.js';
 import { blob, DrainWorld, FREIBURG, LEAVER, MELBOURNE, rootOf } from '../../fixtures/coordinator/drain-world.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
@@ -127,7 +127,7 @@ describe('what changes while a drain is compared', () => {
 describe('accounts moved for strangers', () => {
   it('move once in two seconds each, and few for one client', () => {
     const clock = new ManualClock();
-    const moves = new MovesAsked({ clock });
+    const moves = new AccountMoveRateLimiter({ clock });
     expect([moves.take('a', 'x'), moves.take('a', 'x'), moves.take('a', 'y')]).toEqual([true, false, false]);
     const taken = Array.from({ length: 50 }, (_, n) => moves.take(`account${n}`, 'x'));
     expect(taken.filter(Boolean)).toHaveLength(19);

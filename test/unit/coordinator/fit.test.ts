@@ -1,22 +1,22 @@
 import { expect, it } from 'vitest';
-import { Demands } from '../../../coordinator/homes/demands.js';
-import { whenToReturn } from '../../../coordinator/homes/fit.js';
-import { nearest, type RoutingNode } from '../../../coordinator/members/routing.js';
-import { Catalog, fingerprintOf } from '../../../protocol/account/catalog.js';
-import type { Need } from '../../../protocol/account/needs.js';
+import { AccountRequirementsStore } from '../../../coordinator/homes/demands.js';
+import { decideFailbackTiming } from '../../../coordinator/homes/fit.js';
+import { chooseBestNode, type RoutingNode } from '../../../coordinator/members/routing.js';
+import { CapabilityCatalog, fingerprintRequirement } from '../../../protocol/account/catalog.js';
+import type { RunRequirement } from '../../../protocol/account/needs.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
-const tool = (id: string, version = '1.0'): Need => ({ kind: 'tool', id, version });
-const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintOf(tool(id)));
+const tool = (id: string, version = '1.0'): RunRequirement => ({ kind: 'tool', id, version });
+const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintRequirement(tool(id)));
 
 it('a catalog takes 8 bytes for a tool, and tells its versions apart', () => {
   const ids = Array.from({ length: 3000 }, (_, index) => `tool ${index}`);
-  const catalog = Catalog.of(ids.map((id) => tool(id)));
+  const catalog = CapabilityCatalog.of(ids.map((id) => tool(id)));
   expect(catalog.bytes).toHaveLength(24_000);
-  const found = (version: string) => ids.filter((id) => catalog.has(fingerprintOf(tool(id, version)))).length;
+  const found = (version: string) => ids.filter((id) => catalog.has(fingerprintRequirement(tool(id, version)))).length;
   expect([found('1.0'), found(''), found('2.0')]).toEqual([3000, 3000, 0]);
-  expect(catalog.has(fingerprintOf(tool('other', '')))).toBe(false);
+  expect(catalog.has(fingerprintRequirement(tool('other', '')))).toBe(false);
 });
 
 it('a home is chosen by version, then open work, then recent work, then distance', () => {
@@ -29,7 +29,7 @@ it('a home is chosen by version, then open work, then recent work, then distance
   ].map(
     (gap, rank): RoutingNode => ({ ...load, peerId: `${rank}`, name: `${rank}`, gap, measuredRttMs: 400 - 100 * rank }),
   );
-  expect(bestFirst.map((_, rank) => nearest({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2', '3']);
+  expect(bestFirst.map((_, rank) => chooseBestNode({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2', '3']);
 });
 
 // Each letter is a tool. The home has h and b, the preferred node p and b, and nobody has n.
@@ -43,14 +43,14 @@ it.each([
   { open: 'p', isOld: true, time: 'at once' },
   { open: 'p', isOld: true, isPinned: true, time: 'after open work' },
 ])('a hosted account returns: %j', ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
-  const of = (peer: string) => (isOld && peer === 'p' ? undefined : Catalog.of([tool(peer), tool('b')]));
+  const of = (peer: string) => (isOld && peer === 'p' ? undefined : CapabilityCatalog.of([tool(peer), tool('b')]));
   const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
-  expect(whenToReturn(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
+  expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
 });
 
 it('recent needs are bounded, expire, and are erased with the account', async () => {
   const clock = new ManualClock();
-  const demands = new Demands({ store: new MemoryStore(), isErased: () => false, clock });
+  const demands = new AccountRequirementsStore({ store: new MemoryStore(), isErased: () => false, clock });
   const many = needs(Array.from({ length: 200 }, (_, index) => `tool ${index}`));
   await demands.record({ account: 'anna', open: needs('a'), used: [] });
   await demands.record({ account: 'anna', used: many });

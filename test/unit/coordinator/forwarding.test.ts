@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Forwarding } from '../../../coordinator/repository/forwarding.js';
-import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { LogEntryForwarder } from '../../../coordinator/repository/forwarding.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -10,14 +10,14 @@ describe('forwarding entries to their home', () => {
   const clock = new ManualClock();
   const changes = new Listeners<string>();
   let store: MemoryStore;
-  let forwarding: Forwarding;
+  let forwarding: LogEntryForwarder;
   let home: string;
   let down: Set<string>;
   let offered: string[];
   let duringOffer: (() => Promise<void>)[];
 
   const start = () => {
-    forwarding = new Forwarding({
+    forwarding = new LogEntryForwarder({
       ...{ store, clock, log: silentLogger },
       accounts: async function* () {
         yield* ['ada', 'bob'];
@@ -38,7 +38,7 @@ describe('forwarding entries to their home', () => {
   const offers = async () => {
     for (let round = 0; round < 20; round++) {
       clock.advance(10_000);
-      await nextTurn();
+      await yieldToEventLoop();
     }
     return offered.splice(0);
   };

@@ -1,25 +1,30 @@
 import { describe, expect, it } from 'vitest';
-import { Heads } from '../../../coordinator/repository/heads.js';
-import { describeWaiting } from '../../../node/network/homes/waiting.js';
-import { WrittenHeads } from '../../../node/peers/written-heads.js';
-import type { Entry, JsonObject } from '../../../protocol/account/entry.js';
-import { segmentKeyText } from '../../../protocol/account/entry.js';
-import { type AccountHead, accountHead, DIGEST_THINGS_MAX, HEAD_THINGS_MAX } from '../../../protocol/calls/register.js';
-import type { AccountLog, Applied } from '../../../protocol/log/account-log.js';
+import { ReportedLogHeads } from '../../../coordinator/repository/heads.js';
+import { describeStrandedChanges } from '../../../node/network/homes/stranded-changes.js';
+import { UnreportedSegmentHeads } from '../../../node/peers/written-heads.js';
+import type { AccountLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { formatSegmentKey } from '../../../protocol/account/entry.js';
+import {
+  type AccountHead,
+  accountLogHeadSchema,
+  CHANGED_ITEMS_PER_HEAD_MAX,
+  HEARTBEAT_CHANGED_ITEMS_MAX,
+} from '../../../protocol/calls/register.js';
+import type { AccountLog, EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 
 const ACCOUNT = '00000000000000a1';
 const WRITER = '00000000000000f1';
 const KEY = { account: ACCOUNT, epoch: 1, writer: WRITER };
 const hash = '0'.repeat(64);
-const has = (seq: number) => ({ [segmentKeyText(KEY)]: { seq, hash } });
+const has = (seq: number) => ({ [formatSegmentKey(KEY)]: { seq, hash } });
 const id = (number: number) => number.toString(16).padStart(16, '0');
 
 class Node {
-  private listener: (applied: Applied) => void = () => {};
+  private listener: (applied: EntriesAppliedEvent) => void = () => {};
   private seq = new Map<string, number>();
-  readonly heads = new WrittenHeads({
+  readonly heads = new UnreportedSegmentHeads({
     accountLog: {
-      onApplied: (listener: (applied: Applied) => void) => {
+      onApplied: (listener: (applied: EntriesAppliedEvent) => void) => {
         this.listener = listener;
         return () => {};
       },
@@ -31,7 +36,7 @@ class Node {
   told = 0;
 
   write(entries: [type: string, payload: JsonObject][], { account = ACCOUNT, epoch = 1, own = true } = {}): void {
-    const made = entries.map(([type, payload]): Entry => {
+    const made = entries.map(([type, payload]): AccountLogEntry => {
       const key = `${account}/${epoch}`;
       const seq = (this.seq.get(key) ?? 0) + 1;
       this.seq.set(key, seq);
@@ -41,7 +46,7 @@ class Node {
   }
 
   take(max = 500): AccountHead[] {
-    return this.heads.take(max).map((head) => accountHead.parse(head));
+    return this.heads.take(max).map((head) => accountLogHeadSchema.parse(head));
   }
 }
 
@@ -55,7 +60,7 @@ const dataset = (number: number): [string, JsonObject] => ['dataset.created', { 
 
 describe('what waits at a dead node', () => {
   it('is counted in things and not in entries, each once, and only what is missing elsewhere', async () => {
-    const heads = new Heads();
+    const heads = new ReportedLogHeads();
     const peer = await node();
     peer.write([['history.created', { id: id(1) }], dataset(2), ['dataset.updated', { id: id(2) }], dataset(3)]);
     heads.observe('freiburg', peer.take());
@@ -63,7 +68,7 @@ describe('what waits at a dead node', () => {
     heads.observe('freiburg', peer.take());
     const missing = heads.missing(ACCOUNT, {}).get('freiburg');
     expect(missing).toMatchObject({ changes: 3, things: { dataset: 2, history: 1 } });
-    expect(missing && describeWaiting({ name: '', ...missing })).toBe('2 datasets and 1 history');
+    expect(missing && describeStrandedChanges({ name: '', ...missing })).toBe('2 datasets and 1 history');
     expect(heads.missing(ACCOUNT, has(4)).get('freiburg')).toMatchObject({
       changes: 1,
       things: { dataset: 1, history: 0 },
@@ -72,7 +77,7 @@ describe('what waits at a dead node', () => {
   });
 
   it('is nothing when what is missing is nothing that a person would miss', async () => {
-    const heads = new Heads();
+    const heads = new ReportedLogHeads();
     const peer = await node();
     peer.write([['job.started', { id: id(1) }]]);
     heads.observe('freiburg', peer.take());
@@ -80,7 +85,7 @@ describe('what waits at a dead node', () => {
   });
 
   it('counts a thing once that two segments of a node name', async () => {
-    const heads = new Heads();
+    const heads = new ReportedLogHeads();
     const peer = await node();
     peer.write([dataset(1)]);
     peer.write([['dataset.updated', { id: id(1) }]], { epoch: 2 });
@@ -92,24 +97,24 @@ describe('what waits at a dead node', () => {
   });
 
   it('is counted in entries when the node does not say what they are', () => {
-    const heads = new Heads();
+    const heads = new ReportedLogHeads();
     heads.observe('brno', [{ ...KEY, seq: 7 }]);
     const missing = heads.missing(ACCOUNT, has(3)).get('brno');
     expect(missing?.changes).toBe(4);
-    expect(missing && describeWaiting({ name: '', ...missing })).toBe('4 changes');
-    expect(describeWaiting({ name: '', changes: 1, things: undefined })).toBe('1 change');
+    expect(missing && describeStrandedChanges({ name: '', ...missing })).toBe('4 changes');
+    expect(describeStrandedChanges({ name: '', changes: 1, things: undefined })).toBe('1 change');
   });
 
   it('is told within bounds, the latest first, and the rest with the next word', async () => {
     const peer = await node();
-    const many = HEAD_THINGS_MAX + 5;
+    const many = CHANGED_ITEMS_PER_HEAD_MAX + 5;
     peer.write(Array.from({ length: many }, (_, index) => dataset(index)));
     const [head] = peer.take();
-    expect(head?.things).toHaveLength(HEAD_THINGS_MAX);
+    expect(head?.things).toHaveLength(CHANGED_ITEMS_PER_HEAD_MAX);
     expect(head?.things?.at(-1)).toEqual({ kind: 'dataset', id: id(many - 1), seq: many });
-    const accounts = DIGEST_THINGS_MAX / HEAD_THINGS_MAX + 1;
+    const accounts = HEARTBEAT_CHANGED_ITEMS_MAX / CHANGED_ITEMS_PER_HEAD_MAX + 1;
     for (let account = 0; account < accounts; account++) {
-      const entries = Array.from({ length: HEAD_THINGS_MAX }, (_, index) => dataset(index));
+      const entries = Array.from({ length: CHANGED_ITEMS_PER_HEAD_MAX }, (_, index) => dataset(index));
       peer.write(entries, { account: id(account) });
     }
     expect(peer.take()).toHaveLength(accounts - 1);

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { HolderQuestions } from '../../../coordinator/drains/holder-questions.js';
+import { HolderVerifier } from '../../../coordinator/drains/holder-verifier.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -8,7 +8,7 @@ it('asks a holder about many accounts at once without a warning about listeners'
   const warn = vi.spyOn(process, 'emitWarning');
   onTestFinished(() => warn.mockRestore());
   const queries = { held: async () => new Set<string>(), checkChunk: async () => {}, vector: async () => ({}) };
-  const questions = new HolderQuestions({ queries, clock: systemClock, random: systemRandom, log: silentLogger });
+  const questions = new HolderVerifier({ queries, clock: systemClock, random: systemRandom, log: silentLogger });
   const accounts = Array.from({ length: 40 }, (_, index) => ({ kind: 'account' as const, id: `${index}`, bytes: 0 }));
   const holder = { peerId: 'peer', name: 'Lyon', domain: 'Lyon', storeId: 'store' };
   const { holders } = await questions.ask(accounts, 1, [holder], new AbortController().signal);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ByteStream } from '../../../protocol/runtime/p2p/host.js';
-import { Places, toDuplex } from '../../../protocol/wire/http-tunnel.js';
+import { KeyedSemaphore, toDuplex } from '../../../protocol/wire/http-tunnel.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 /** A stream whose remote end is the test. */
@@ -104,7 +104,7 @@ describe('places', () => {
   const never = new AbortController().signal;
 
   it('are taken by so many at once, the rest in order, and nobody beyond the line', async () => {
-    const places = new Places({ placesMax: 2, waitingMax: 2 });
+    const places = new KeyedSemaphore({ placesMax: 2, waitingMax: 2 });
     const [a, b] = [await places.take('n', never), await places.take('n', never)];
     const order: string[] = [];
     const c = places.take('n', never).finally(() => order.push('c'));
@@ -124,7 +124,7 @@ describe('places', () => {
   });
 
   it('are left by whoever does not want to wait any more', async () => {
-    const places = new Places({ placesMax: 1, waitingMax: 1 });
+    const places = new KeyedSemaphore({ placesMax: 1, waitingMax: 1 });
     const give = await places.take('n', never);
     const gone = new AbortController();
     const waiting = places.take('n', gone.signal);

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { locate, openGeoDatabase, parseLocation, parseLocationTable } from '../../../coordinator/members/location.js';
+import {
+  locateIpAddress,
+  openGeoDatabase,
+  parseLocation,
+  parseLocationTable,
+} from '../../../coordinator/members/location.js';
 
 describe('where a visitor is', () => {
   it.each([
@@ -19,14 +24,14 @@ describe('where a visitor is', () => {
   it('takes the longest range of the table before the database', () => {
     const rules = parseLocationTable({ '10.0.0.0/8': '1,1', '10.1.0.0/16': '2,2' });
     const database = { find: () => ({ lat: 9, lon: 9 }) };
-    expect(locate('10.1.2.3', rules, database)).toEqual({
+    expect(locateIpAddress('10.1.2.3', rules, database)).toEqual({
       location: { lat: 2, lon: 2 },
       reason: 'the table has 10.1.0.0/16',
     });
-    expect(locate('10.2.2.3', rules, database).location).toEqual({ lat: 1, lon: 1 });
-    expect(locate('192.0.2.1', rules, database).location).toEqual({ lat: 9, lon: 9 });
-    expect(locate('192.0.2.1', rules, undefined).location).toBeUndefined();
-    expect(locate('nowhere', rules, database).location).toBeUndefined();
+    expect(locateIpAddress('10.2.2.3', rules, database).location).toEqual({ lat: 1, lon: 1 });
+    expect(locateIpAddress('192.0.2.1', rules, database).location).toEqual({ lat: 9, lon: 9 });
+    expect(locateIpAddress('192.0.2.1', rules, undefined).location).toBeUndefined();
+    expect(locateIpAddress('nowhere', rules, database).location).toBeUndefined();
   });
 
   it('names a location database that cannot be read', async () => {

@@ -1,6 +1,6 @@
 /** A repository that finds a loss while nodes are connected. */
 import { expect, it, onTestFinished } from 'vitest';
-import { damageText } from '../../../bin/coordinator-commands/repository-text.js';
+import { formatRepositoryDamage } from '../../../bin/coordinator-commands/repository-text.js';
 import type { DamagedBlob } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
@@ -38,5 +38,7 @@ it('has them register again, to be told of another store, and shows the damage',
   await after.stop();
   expect(after.welcome.repositoryStore).not.toBe(before.welcome.repositoryStore);
   const { scrub } = coordinator.status();
-  expect(scrub && damageText(scrub)).toEqual([expect.stringContaining('missing in the repository: 1 file')]);
+  expect(scrub && formatRepositoryDamage(scrub)).toEqual([
+    expect.stringContaining('missing in the repository: 1 file'),
+  ]);
 });

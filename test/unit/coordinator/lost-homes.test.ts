@@ -1,11 +1,11 @@
 /** Accounts whose home stays away get another without anybody asking. */
 import { expect, it } from 'vitest';
-import { preferredHome } from '../../../coordinator/directory/directory.js';
-import { isGivenUp, type LostQuestion } from '../../../coordinator/homes/lost-homes.js';
-import { playScript } from '../../sim/mends/scene.js';
+import { getPreferredHome } from '../../../coordinator/directory/directory.js';
+import { isLostNodeGraceExpired, type LostNodeCheckInput } from '../../../coordinator/homes/lost-homes.js';
+import { playScript } from '../../sim/mutations/scene.js';
 import { peerOf } from './peer-of.js';
 
-it.each<[string, Partial<LostQuestion>, boolean]>([
+it.each<[string, Partial<LostNodeCheckInput>, boolean]>([
   ['dead for the grace period', {}, true],
   ['dead for less', { home: peerOf('a', {}, 71) }, false],
   ['lost to the coordinator, and reached by another node', { isReached: true }, false],
@@ -18,7 +18,7 @@ it.each<[string, Partial<LostQuestion>, boolean]>([
   ['dead to one that has just begun to hear', { hearsSinceMs: 71 }, false],
 ])('a home that is %s', (_, change, expected) => {
   const question = { home: peerOf('a', {}, 70), hearsSinceMs: 0, nowMs: 100, now: 1000, graceMs: 30 };
-  expect(isGivenUp({ ...question, ...change })).toBe(expected);
+  expect(isLostNodeGraceExpired({ ...question, ...change })).toBe(expected);
 });
 
 it('an idle user of a lost node gets another home, which makes her data safe; she still prefers her node', () =>
@@ -42,6 +42,6 @@ it('an idle user of a lost node gets another home, which makes her data safe; sh
       await scene.untilAt(anna, other);
       await scene.untilSafe(anna, other);
       const account = await world.until(world.coordinator.parts.directory.find('anna'));
-      expect(account && preferredHome(account)).toBe(lost.key.peerId);
+      expect(account && getPreferredHome(account)).toBe(lost.key.peerId);
     },
   }));

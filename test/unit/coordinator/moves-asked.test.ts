@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Account } from '../../../coordinator/directory/directory.js';
 import { gatewayErrors } from '../../../coordinator/errors.js';
 import { Gateway, type GatewayDeps } from '../../../coordinator/http/gateway.js';
-import { buildHttp } from '../../../coordinator/http/server.js';
+import { buildCoordinatorHttpApp } from '../../../coordinator/http/server.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
@@ -17,7 +17,7 @@ describe('who only names an account', () => {
   let clock: ManualClock;
   /** For each request: whose home was asked for, and whether it might be moved. */
   let asked: [account: string, mayMove: boolean][];
-  let app: ReturnType<typeof buildHttp>;
+  let app: ReturnType<typeof buildCoordinatorHttpApp>;
 
   beforeEach(() => {
     clock = new ManualClock();
@@ -43,7 +43,7 @@ describe('who only names an account', () => {
       },
     } as unknown as GatewayDeps;
     const options = { networkUrl: () => 'http://network', trustedProxies: [], streamsPerClientMax: 64 };
-    app = buildHttp(
+    app = buildCoordinatorHttpApp(
       {
         gateway: new Gateway(deps, options),
         sessions: deps.sessions,

@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { chooseCandidates } from '../../../coordinator/members/candidates.js';
-import { redirectProblems } from '../../../coordinator/members/redirects.js';
-import { nearest, type RoutingNode, withTimings } from '../../../coordinator/members/routing.js';
-import { urlRefusal } from '../../../coordinator/peers/reachability.js';
-import { parseTimings, splitTimings, timingPage } from '../../../protocol/runtime/http/timing-page.js';
+import { chooseLatencyProbeNodes } from '../../../coordinator/members/candidates.js';
+import { findRedirectProblems } from '../../../coordinator/members/redirects.js';
+import { chooseBestNode, type RoutingNode, withMeasuredLatencies } from '../../../coordinator/members/routing.js';
+import { findPublicUrlProblem } from '../../../coordinator/peers/reachability.js';
+import {
+  parseNodeLatencies,
+  renderLatencyProbePage,
+  splitLatencyReportFromUrl,
+} from '../../../protocol/runtime/http/timing-page.js';
 
 const IDLE = { state: 'serving', routable: true, slots: 2, queued: 0, running: 0, assigned: 0 } as const;
 const node = (peerId: string, more: Partial<RoutingNode> = {}): RoutingNode => ({
@@ -12,7 +16,8 @@ const node = (peerId: string, more: Partial<RoutingNode> = {}): RoutingNode => (
   name: peerId,
   ...more,
 });
-const chosen = (report: string, ...nodes: RoutingNode[]) => nearest({}, withTimings(nodes, parseTimings(report))).node;
+const chosen = (report: string, ...nodes: RoutingNode[]) =>
+  chooseBestNode({}, withMeasuredLatencies(nodes, parseNodeLatencies(report))).node;
 
 describe('timings', () => {
   it('put a node that was not timed behind those that answered, and before those that did not', () => {
@@ -40,7 +45,7 @@ describe('timings', () => {
   it.each(['a.-1', 'a.NaN', 'a.1e9', 'a.1000', 'a.', '.1', 'a.1;Path=/', 'a.x_b.x'])(
     'ignore the report %s',
     (report) => {
-      expect(parseTimings(report).size).toBe(0);
+      expect(parseNodeLatencies(report).size).toBe(0);
     },
   );
 
@@ -50,12 +55,12 @@ describe('timings', () => {
     '/a?not_galaxy_rtt=',
     '/a?galaxy_rtt=&b',
     '/a&galaxy_rtt=',
-  ])('are not read from %s', (url) => expect(splitTimings(url)).toEqual({ url, reported: undefined }));
+  ])('are not read from %s', (url) => expect(splitLatencyReportFromUrl(url)).toEqual({ url, reported: undefined }));
 });
 
 it("the timing page takes no markup from a link, and no directive from a node's URL", () => {
   const urls = ['https://a.example:8443/g/healthz', 'https://a;sandbox/"><img>', 'https://[2001:db8::1]/', '/ping'];
-  const { body, headers } = timingPage(
+  const { body, headers } = renderLatencyProbePage(
     '/"><img>',
     urls.map((url) => ({ peerId: 'a', url })),
     { isSecure: true },
@@ -70,7 +75,8 @@ describe('candidates among 1000 nodes', () => {
     location: { lat: 50, lon: index / 100 },
     isRelayed: false,
   }));
-  const names = (...given: Parameters<typeof chooseCandidates>) => chooseCandidates(...given).map(({ name }) => name);
+  const names = (...given: Parameters<typeof chooseLatencyProbeNodes>) =>
+    chooseLatencyProbeNodes(...given).map(({ name }) => name);
 
   it('are the nearest institutions, and nodes without a location', () => {
     const ranked = [...nodes.flatMap((one) => [one, { ...one }]), { name: 'x', location: undefined, isRelayed: false }];
@@ -93,9 +99,9 @@ describe('redirects', () => {
     'go to %s only in a network on one machine',
     (url) => {
       const local = { allowPlainHttp: true, listen: '127.0.0.1:8070' };
-      expect(urlRefusal(url, local)).toBeUndefined();
-      expect(urlRefusal(url, { ...local, publicUrl: 'https://galaxy.example' })).toContain('loopback');
-      expect(urlRefusal(url, { ...local, listen: '0.0.0.0:8070' })).toContain('loopback');
+      expect(findPublicUrlProblem(url, local)).toBeUndefined();
+      expect(findPublicUrlProblem(url, { ...local, publicUrl: 'https://galaxy.example' })).toContain('loopback');
+      expect(findPublicUrlProblem(url, { ...local, listen: '0.0.0.0:8070' })).toContain('loopback');
     },
   );
 
@@ -109,13 +115,13 @@ describe('redirects', () => {
   } as const;
 
   it('to plain http are reported in an https network, even where they are allowed', () => {
-    expect(redirectProblems([row], 'http://galaxy.example')).toEqual([]);
-    expect(redirectProblems([row], 'https://galaxy.example')[0]?.problem).toContain('plain http');
+    expect(findRedirectProblems([row], 'http://galaxy.example')).toEqual([]);
+    expect(findRedirectProblems([row], 'https://galaxy.example')[0]?.problem).toContain('plain http');
   });
 
   it('that fail at 1000 nodes make a short list', () => {
     const rows = Array.from({ length: 1000 }, (_, index) => ({ ...row, urlVerified: false, urlReason: `${index}` }));
-    const problems = redirectProblems(rows, 'https://galaxy.example');
+    const problems = findRedirectProblems(rows, 'https://galaxy.example');
     expect(problems).toHaveLength(11);
     expect(problems.at(-1)?.problem).toContain('985 more');
   });

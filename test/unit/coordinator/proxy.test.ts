@@ -5,10 +5,10 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { readRestOfBody } from '../../../protocol/runtime/http/rest-of-body.js';
-import { type ProxyOptions, type ProxyOutcome, proxy } from '../../../protocol/wire/http-proxy.js';
-import { acceptTunnel, Places, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
-import { LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { discardBodyAfterResponse } from '../../../protocol/runtime/http/rest-of-body.js';
+import { type ProxyOptions, type ProxyOutcome, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
+import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
+import { PROTOCOL_LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { HANG_MS } from '../../support/deadlines.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 
@@ -26,20 +26,22 @@ async function open(node: Handler, options: { proxy?: ProxyOptions; placesMax?: 
   const nodeServer = http.createServer(node);
   await network
     .host('node')
-    .handle(PROTOCOLS.http, LIMITS.http, (stream) => acceptTunnel(nodeServer, stream, { clock }));
+    .handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) => acceptTunnel(nodeServer, stream, { clock }));
   const agent = new TunnelAgent({ host: network.host('coordinator'), clock }, { streamsPerPeerMax: 64 });
-  const places = new Places({ placesMax: options.placesMax ?? 8, waitingMax: 1 });
+  const places = new KeyedSemaphore({ placesMax: options.placesMax ?? 8, waitingMax: 1 });
   const outcomes: ProxyOutcome[] = [];
   let settled = () => {};
   const front = http.createServer((request, response) => {
-    readRestOfBody(request, response, clock);
+    discardBodyAfterResponse(request, response, clock);
     const forwarded = { client: '192.0.2.1', proto: 'https', host: 'net.example' };
     const target = { peerId: 'node', name: 'Uppsala Ü' };
-    void proxy({ agent, places, clock }, request, response, target, forwarded, options.proxy).then((outcome) => {
-      outcomes.push(outcome);
-      if (outcome.kind !== 'answered') response.writeHead(599).end(outcome.kind);
-      settled();
-    });
+    void proxyRequestToNode({ agent, places, clock }, request, response, target, forwarded, options.proxy).then(
+      (outcome) => {
+        outcomes.push(outcome);
+        if (outcome.kind !== 'answered') response.writeHead(599).end(outcome.kind);
+        settled();
+      },
+    );
   });
   front.listen(0, '127.0.0.1');
   await once(front, 'listening');

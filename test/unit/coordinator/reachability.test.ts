@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ReachabilityCheck, urlRefusal } from '../../../coordinator/peers/reachability.js';
+import { findPublicUrlProblem, ReachabilityCheck } from '../../../coordinator/peers/reachability.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
@@ -76,7 +76,7 @@ describe('whether a public URL reaches a node', () => {
     ['ftp://a.example', 'neither'],
     ['rubbish', 'not a URL'],
   ])('takes %s for a target or says why not', async (url, reason) => {
-    const refusal = urlRefusal(url, { allowPlainHttp: false });
+    const refusal = findPublicUrlProblem(url, { allowPlainHttp: false });
     if (reason === undefined) expect(refusal).toBeUndefined();
     else expect(refusal).toContain(reason);
     if (reason !== undefined) {
@@ -84,6 +84,6 @@ describe('whether a public URL reaches a node', () => {
       expect(result.verified).toBe(false);
       expect(asked).toEqual([]);
     }
-    expect(urlRefusal('http://a.example', { allowPlainHttp: true })).toBeUndefined();
+    expect(findPublicUrlProblem('http://a.example', { allowPlainHttp: true })).toBeUndefined();
   });
 });

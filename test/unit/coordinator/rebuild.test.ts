@@ -1,6 +1,10 @@
 /** What a repository that lost something asks members for, and when it has done. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Rebuild, type RebuildDeps, type Sources } from '../../../coordinator/repository/rebuild.js';
+import {
+  RepositoryRebuilder,
+  type RepositoryRebuilderDeps,
+  type RepositoryRebuildSources,
+} from '../../../coordinator/repository/rebuild.js';
 import type { DomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { wireErrors } from '../../../protocol/wire/errors.js';
@@ -34,9 +38,9 @@ beforeEach(() => {
   [here, damaged, needed, homes, members, asked] = [new Set(), [], new Map(), new Map(), new Map(), []];
 });
 
-async function start(own: Partial<Sources> = {}): Promise<Rebuild> {
+async function start(own: Partial<RepositoryRebuildSources> = {}): Promise<RepositoryRebuilder> {
   const member = (peer: string) => members.get(peer) ?? { alive: false, logs: [], files: [] };
-  const sources: Sources = {
+  const sources: RepositoryRebuildSources = {
     async *accounts(peer) {
       asked.push(peer);
       const { error, logs } = member(peer);
@@ -102,8 +106,8 @@ async function start(own: Partial<Sources> = {}): Promise<Rebuild> {
     sources,
     clock,
     log: silentLogger,
-  } as unknown as RebuildDeps;
-  const rebuild = new Rebuild(deps, { startGraceMs: 15_000, bytesPerSecond: 1e9 });
+  } as unknown as RepositoryRebuilderDeps;
+  const rebuild = new RepositoryRebuilder(deps, { startGraceMs: 15_000, bytesPerSecond: 1e9 });
   await rebuild.start();
   return rebuild;
 }

@@ -1,8 +1,8 @@
 /** An account that the directory knows from its log alone. */
 import { expect, it } from 'vitest';
-import { Counters } from '../../../coordinator/directory/counters.js';
+import { CoordinatorCounters } from '../../../coordinator/directory/counters.js';
 import { Directory } from '../../../coordinator/directory/directory.js';
-import { Reminders, type RemindersDeps } from '../../../coordinator/repository/reminders.js';
+import { DirectoryRecovery, type DirectoryRecoveryDeps } from '../../../coordinator/repository/directory-recovery.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
@@ -12,7 +12,12 @@ const names = { email: 'anna@example.org', username: 'anna' };
 async function world() {
   const store = new MemoryStore();
   const signer = await NodeKey.generate();
-  const directory = new Directory({ store, clock: new ManualClock(), signer, counters: new Counters({ store }) });
+  const directory = new Directory({
+    store,
+    clock: new ManualClock(),
+    signer,
+    counters: new CoordinatorCounters({ store }),
+  });
   const told: unknown[] = [];
   directory.onRehomed((change) => told.push(change));
   /** The repository's log says so much by now. */
@@ -20,7 +25,7 @@ async function world() {
     const view = { get: () => ({ ...names, passwordHash }), list: (kind: string) => (kind === 'key' ? keys : []) };
     const repository = { newestLease: async () => ({ epoch: 1, node: 'lost' }), accounts: { view: async () => view } };
     const deps = { directory, repository, terms: { hearEpoch: async () => {} }, registry: { get: () => undefined } };
-    return new Reminders(deps as unknown as RemindersDeps).fromLog(account);
+    return new DirectoryRecovery(deps as unknown as DirectoryRecoveryDeps).fromLog(account);
   };
   await readLog('old', [{ hash: 'first', revoked: false }]);
   return { directory, readLog, told };

@@ -1,14 +1,20 @@
 /** Whose report a coordinator that has lost its data waits for before anything is deleted. */
 import { expect, it } from 'vitest';
-import { rowOf } from '../../../coordinator/members/peer.js';
-import { Reports } from '../../../coordinator/repository/reports.js';
+import { toPeerRow } from '../../../coordinator/members/peer.js';
+import { MemberLogDeliveryReports } from '../../../coordinator/repository/reports.js';
 import { peerOf } from './peer-of.js';
 
 const SURE = { isUnheard: () => false, isFromBefore: () => false, awaitsLogsOf: () => false };
 
-function late(doubts: Partial<NonNullable<ConstructorParameters<typeof Reports>[0]['doubts']>>): string[] {
-  const rows = () => [peerOf('holder'), peerOf('unseen', { state: 'joined' })].map(rowOf);
-  const reports = new Reports({ registry: { rows }, storeId: () => 'store', doubts: { ...SURE, ...doubts } });
+function late(
+  doubts: Partial<NonNullable<ConstructorParameters<typeof MemberLogDeliveryReports>[0]['doubts']>>,
+): string[] {
+  const rows = () => [peerOf('holder'), peerOf('unseen', { state: 'joined' })].map(toPeerRow);
+  const reports = new MemberLogDeliveryReports({
+    registry: { rows },
+    storeId: () => 'store',
+    doubts: { ...SURE, ...doubts },
+  });
   reports.observe('holder', { until: 1, storeId: 'store' });
   return reports.list().flatMap(({ name, until }) => (until === undefined ? [name] : []));
 }

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LocalLeases } from '../../../node/accounts/local-leases.js';
 import { directoryCalls } from '../../../protocol/calls/directory.js';
-import { LogExchange } from '../../../protocol/log/exchange.js';
-import { createSegmentTrust } from '../../../protocol/log/segment-trust.js';
+import { LogExchangeClient } from '../../../protocol/log/exchange.js';
+import { createSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { openStore } from '../../../protocol/runtime/store/store.js';
-import { call } from '../../../protocol/wire/rpc.js';
+import { callPeer } from '../../../protocol/wire/rpc.js';
 import { joinPeer, startCoordinator, type TestCoordinator, type TestPeer } from '../../fixtures/coordinator/support.js';
 import { historyCreated } from '../../fixtures/protocol/log/fixture.js';
 import { HANG_MS } from '../../support/deadlines.js';
@@ -44,10 +44,10 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
   );
   const shared = { store, clock: systemClock, random: systemRandom, log: silentLogger };
   const leases = new LocalLeases({ signer: peer.key, clock: systemClock });
-  const trust = createSegmentTrust({ signer: peer.key, coordinator: () => coordinator.key.peerId });
+  const trust = createSegmentAuthenticator({ signer: peer.key, coordinator: () => coordinator.key.peerId });
   const log = await openAccountLog({ ...shared, leases, trust }, { folder });
   await log.append(ACCOUNT, () => [historyCreated()]);
-  const exchange = new LogExchange({ host: peer.host, log });
+  const exchange = new LogExchangeClient({ host: peer.host, log });
   const push = async () => {
     const run = await log.read({ account: ACCOUNT, epoch: 0, writer: log.writer }, 1, 10_000);
     if (run === undefined) throw new Error('nothing was written');
@@ -60,7 +60,7 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
 it('takes entries of epoch 0 from the node that claimed the account, and from no other member', async () => {
   const [uppsala, freiburg] = [await writer('Uppsala'), await writer('Freiburg')];
   const claim = { account: ACCOUNT, email: 'user@example.org', username: 'user', passwordHash: HASH };
-  await call(uppsala.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
+  await callPeer(uppsala.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
   await expect(freiburg.push()).rejects.toMatchObject({ code: 'log/untrusted' });
   expect(await uppsala.push()).toBe(1);
 });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { greatCircleKm, nearest, type RoutingNode } from '../../../coordinator/members/routing.js';
+import { chooseBestNode, greatCircleKm, type RoutingNode } from '../../../coordinator/members/routing.js';
 
 const UPPSALA = { lat: 59.86, lon: 17.64 };
 const FREIBURG = { lat: 47.99, lon: 7.85 };
@@ -59,21 +59,21 @@ describe('the nearest node', () => {
   });
 
   it('is the nearest one that serves, and the reasons name those that do not', () => {
-    const route = nearest({ client: STOCKHOLM }, three());
+    const route = chooseBestNode({ client: STOCKHOLM }, three());
     expect(route.node).toBe('uppsala');
     expect(route.reasons[0]).toMatch(/^uppsala: about 3 ms away \(6\d km\)/);
     const without = [node('uppsala', { location: UPPSALA, state: 'draining' }), ...three().slice(1)];
-    const other = nearest({ client: STOCKHOLM }, without);
+    const other = chooseBestNode({ client: STOCKHOLM }, without);
     expect(other.node).toBe('freiburg');
     expect(other.reasons).toContain('uppsala: it is draining');
   });
 
   it('is the home before all others, while it serves and is not overloaded', () => {
-    expect(nearest({ client: STOCKHOLM, home: 'melbourne' }, three()).node).toBe('melbourne');
+    expect(chooseBestNode({ client: STOCKHOLM, home: 'melbourne' }, three()).node).toBe('melbourne');
     const dead = [...three().slice(0, 2), node('melbourne', { routable: false })];
-    expect(nearest({ client: STOCKHOLM, home: 'melbourne' }, dead).node).toBe('uppsala');
+    expect(chooseBestNode({ client: STOCKHOLM, home: 'melbourne' }, dead).node).toBe('uppsala');
     const full = [...three().slice(0, 2), node('melbourne', { queued: 1000 })];
-    const route = nearest({ client: STOCKHOLM, home: 'melbourne' }, full);
+    const route = chooseBestNode({ client: STOCKHOLM, home: 'melbourne' }, full);
     expect(route.node).toBe('uppsala');
     expect(route.reasons).toContain('melbourne: the home, and overloaded');
   });
@@ -82,7 +82,7 @@ describe('the nearest node', () => {
     const nodes = three().slice(0, 2);
     const got = new Map<string, number>();
     for (let user = 0; user < 200; user++) {
-      const chosen = nearest({ client: STOCKHOLM }, nodes).node as string;
+      const chosen = chooseBestNode({ client: STOCKHOLM }, nodes).node as string;
       got.set(chosen, (got.get(chosen) ?? 0) + 1);
       const at = nodes.findIndex(({ peerId }) => peerId === chosen);
       nodes[at] = { ...(nodes[at] as RoutingNode), assigned: (nodes[at] as RoutingNode).assigned + 1 };
@@ -93,43 +93,43 @@ describe('the nearest node', () => {
 
   it('goes by load alone when the place of the visitor is unknown', () => {
     const nodes = [node('a', { queued: 5, location: UPPSALA }), node('b', { queued: 1, location: MELBOURNE })];
-    expect(nearest({}, nodes).node).toBe('b');
+    expect(chooseBestNode({}, nodes).node).toBe('b');
   });
 
   it('prefers who has the log already, and a measured round trip over a guessed one', () => {
     const nodes = [node('a', { location: UPPSALA, hasLog: false }), node('b', { location: FREIBURG, hasLog: true })];
-    expect(nearest({ client: STOCKHOLM }, nodes).node).toBe('b');
+    expect(chooseBestNode({ client: STOCKHOLM }, nodes).node).toBe('b');
     const far = [node('a', { location: UPPSALA, hasLog: false }), node('b', { location: MELBOURNE, hasLog: true })];
-    expect(nearest({ client: STOCKHOLM, logEntries: 1000 }, far).node).toBe('a');
-    expect(nearest({ client: STOCKHOLM, logEntries: 1_000_000 }, far).node).toBe('b');
+    expect(chooseBestNode({ client: STOCKHOLM, logEntries: 1000 }, far).node).toBe('a');
+    expect(chooseBestNode({ client: STOCKHOLM, logEntries: 1_000_000 }, far).node).toBe('b');
     const measured = [node('a', { location: UPPSALA, measuredRttMs: 90 }), node('b', { location: FREIBURG })];
-    expect(nearest({ client: STOCKHOLM }, measured).node).toBe('b');
+    expect(chooseBestNode({ client: STOCKHOLM }, measured).node).toBe('b');
   });
 
   it('takes the least bad one when all are overloaded, and none when none serves', () => {
     const full = three().map((one, index) => ({ ...one, queued: 1000 + index }));
-    const route = nearest({}, full);
+    const route = chooseBestNode({}, full);
     expect(route.node).toBe('uppsala');
     expect(route.reasons).toContain('every node is overloaded');
-    expect(nearest({}, [])).toMatchObject({ node: undefined, reasons: ['no node serves'] });
+    expect(chooseBestNode({}, [])).toMatchObject({ node: undefined, reasons: ['no node serves'] });
   });
 
   it('is one with a full disk only when all are full, or when it is the home', () => {
     const [near, ...others] = three();
     const nodes = [{ ...(near as RoutingNode), isFull: true }, ...others.map((one) => ({ ...one, queued: 1000 }))];
-    const route = nearest({ client: UPPSALA }, nodes);
+    const route = chooseBestNode({ client: UPPSALA }, nodes);
     expect(route.node).toBe('freiburg');
     expect(route.reasons).toContain('uppsala: its disk is full');
-    expect(nearest({ home: 'uppsala' }, nodes).node).toBe('uppsala');
+    expect(chooseBestNode({ home: 'uppsala' }, nodes).node).toBe('uppsala');
     const allFull = three().map((one) => ({ ...one, isFull: true }));
-    expect(nearest({ client: UPPSALA }, allFull).node).toBe('uppsala');
+    expect(chooseBestNode({ client: UPPSALA }, allFull).node).toBe('uppsala');
   });
 
   it('never is a draining, unroutable or excluded node, and is the same in any order', () => {
     fc.assert(
       fc.property(anyNodes, fc.nat(11), fc.integer(), (nodes, which, seed) => {
         const exclude = nodes.slice(which, which + 1).map(({ peerId }) => peerId);
-        const route = nearest({ client: STOCKHOLM, exclude }, nodes);
+        const route = chooseBestNode({ client: STOCKHOLM, exclude }, nodes);
         const chosen = nodes.find(({ peerId }) => peerId === route.node);
         const usable = nodes.filter((one) => one.state === 'serving' && one.routable && !exclude.includes(one.peerId));
         expect(chosen === undefined).toBe(usable.length === 0);
@@ -137,7 +137,7 @@ describe('the nearest node', () => {
         expect(route.reasons.length).toBeGreaterThan(0);
         const at = nodes.length === 0 ? 0 : Math.abs(seed) % nodes.length;
         const shuffled = [...nodes.slice(at), ...nodes.slice(0, at)].reverse();
-        expect(nearest({ client: STOCKHOLM, exclude }, shuffled).node).toBe(route.node);
+        expect(chooseBestNode({ client: STOCKHOLM, exclude }, shuffled).node).toBe(route.node);
       }),
     );
   });

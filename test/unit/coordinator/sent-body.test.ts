@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { PassThrough, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { expect, it } from 'vitest';
-import { KeptShare, SentBody } from '../../../protocol/wire/sent-body.js';
+import { ReplayableRequestBody, ReplayBufferBudget } from '../../../protocol/wire/replayable-body.js';
 
 const limits = { eachMax: 10_000, allMax: 12_000 };
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
@@ -25,7 +25,7 @@ class Node extends Writable {
 
 it('goes whole to the next node, what came before and what comes after the first one was left', async () => {
   const request = incoming();
-  const body = new SentBody(request, new KeptShare(limits));
+  const body = new ReplayableRequestBody(request, new ReplayBufferBudget(limits));
   const [first, second] = [new Node(), new Node()];
   body.sendTo(first);
   request.write('one ');
@@ -41,10 +41,10 @@ it('goes whole to the next node, what came before and what comes after the first
 });
 
 it('is kept up to a bound for each and for all together, and takes no more memory than it is counted for', async () => {
-  const share = new KeptShare(limits);
+  const share = new ReplayBufferBudget(limits);
   const bodies = [1, 2, 3].map(() => {
     const request = incoming();
-    const body = new SentBody(request, share);
+    const body = new ReplayableRequestBody(request, share);
     body.sendTo(new Node());
     return { request, body };
   });
@@ -67,7 +67,7 @@ it('is kept up to a bound for each and for all together, and takes no more memor
 });
 
 it('is not kept at all when it says beforehand that it is too large, and can be sent once', () => {
-  const body = new SentBody(incoming({ 'content-length': '10001' }), new KeptShare(limits));
+  const body = new ReplayableRequestBody(incoming({ 'content-length': '10001' }), new ReplayBufferBudget(limits));
   expect(body.isWhole).toBe(true);
   body.sendTo(new Node());
   expect(body.isWhole).toBe(false);

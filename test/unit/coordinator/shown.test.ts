@@ -1,6 +1,6 @@
 /** Whom the directory names as showing something to an account, or to everybody. */
 import { expect, it } from 'vitest';
-import { ownersShowing } from '../../../coordinator/peers/directory.js';
+import { listOwnersSharingWith } from '../../../coordinator/peers/directory.js';
 import type { RecordKind } from '../../../protocol/account/kinds.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
@@ -16,7 +16,7 @@ function shown(things: number, ownerOf: (thing: number) => number) {
       }
     },
   };
-  return { seen, owners: () => ownersShowing(log, hex(1), ['history', 'workflow']) };
+  return { seen, owners: () => listOwnersSharingWith(log, hex(1), ['history', 'workflow']) };
 }
 
 it('names each owner once, and looks at a bounded number of things however many there are', async () => {

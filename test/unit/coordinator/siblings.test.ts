@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RecentVisitors } from '../../../coordinator/homes/recent-visitors.js';
-import { nearest, type RoutingNode } from '../../../coordinator/members/routing.js';
+import { chooseBestNode, type RoutingNode } from '../../../coordinator/members/routing.js';
 
 const HERE = { lat: 59.86, lon: 17.64 };
 const FAR = { lat: 47.99, lon: 7.85 };
@@ -17,7 +17,7 @@ describe('a user who has to leave her home', () => {
 
   it('goes to its sibling, though another institution is nearer, idle and has her log', () => {
     const sibling = node('u2', { location: FAR, running: 4, queued: 20, hasLog: false });
-    const route = nearest(leaving, [node('u1'), node('f1', { hasLog: true }), sibling]);
+    const route = chooseBestNode(leaving, [node('u1'), node('f1', { hasLog: true }), sibling]);
     expect(route.ranked.map(({ peerId }) => peerId)).toEqual(['u2', 'f1']);
     expect(route.reasons).toContain('u2 is a node of the same institution, which comes first');
   });
@@ -28,7 +28,7 @@ describe('a user who has to leave her home', () => {
     ['is full', { isFull: true }],
     ['is overloaded', { queued: 1000 }],
   ])('goes to another institution when the sibling %s', (_name, change) => {
-    const route = nearest(leaving, [node('u1'), node('u2', change), node('f1', { location: FAR })]);
+    const route = chooseBestNode(leaving, [node('u1'), node('u2', change), node('f1', { location: FAR })]);
     expect(route.node).toBe('f1');
     expect(route.reasons).toContain('no other node of u answers, has room and is not overloaded');
   });
@@ -38,7 +38,7 @@ describe('a user who has to leave her home', () => {
     const property = fc.property(fc.array(load, { minLength: 4, maxLength: 4 }), (loads) => {
       const nodes = ['u1', 'f1', 'm1', 'z1'].map((peerId, at) => node(peerId, loads[at]));
       const plain = nodes.map(({ users: _users, ...rest }) => rest);
-      expect(nearest(leaving, nodes)).toEqual(nearest({ client: HERE, exclude: ['u1'] }, plain));
+      expect(chooseBestNode(leaving, nodes)).toEqual(chooseBestNode({ client: HERE, exclude: ['u1'] }, plain));
     });
     fc.assert(property, { seed: 37 });
   });
@@ -48,15 +48,15 @@ describe('new users', () => {
   it('are spread over the idle nodes of the nearest institution by their slots, and none is sent further', () => {
     const nodes = [node('u1'), node('u2'), node('u3', { slots: 8 }), node('f1', { location: FAR })];
     for (let count = 0; count < 400; count++) {
-      const { node: to } = nearest({ client: HERE }, nodes);
+      const { node: to } = chooseBestNode({ client: HERE }, nodes);
       for (const one of nodes) if (one.peerId === to) one.users = (one.users ?? 0) + 1;
     }
     expect(nodes.map(({ users }) => users ?? 0)).toEqual([100, 100, 200, 0]);
-    expect(nearest({ client: HERE }, nodes).reasons[0]).toMatch(/for its users \(100\) as one of 3 nodes/);
+    expect(chooseBestNode({ client: HERE }, nodes).reasons[0]).toMatch(/for its users \(100\) as one of 3 nodes/);
   });
 
   it('go to many sleeping users rather than to a queue', () => {
-    expect(nearest({}, [node('u1', { running: 4, queued: 1 }), node('u2', { users: 5000 })]).node).toBe('u2');
+    expect(chooseBestNode({}, [node('u1', { running: 4, queued: 1 }), node('u2', { users: 5000 })]).node).toBe('u2');
   });
 
   it('count as visitors for two minutes at most', () => {

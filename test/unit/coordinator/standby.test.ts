@@ -1,14 +1,14 @@
 /** The decisions behind a standby: whose numbers are whose, how two versions of an account merge, and what counts as confirmed. */
 import { expect, it } from 'vitest';
-import { mergedAccount, revised } from '../../../coordinator/directory/account-merge.js';
-import { mergedCounters, nextOfSeat } from '../../../coordinator/directory/counters.js';
+import { bumpAccountRevisions, mergeAccountVersions } from '../../../coordinator/directory/account-merge.js';
+import { mergeCounters, nextNumberForMachine } from '../../../coordinator/directory/counters.js';
 import { ChangeFeed } from '../../../coordinator/standby/feed.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 
 it('gives neighbouring seats different numbers from any starting point', () => {
   for (let seat = 0; seat < 20; seat++) {
-    const numbersOf = (owner: number) => Array.from({ length: 50 }, (_, last) => nextOfSeat(last, owner));
+    const numbersOf = (owner: number) => Array.from({ length: 50 }, (_, last) => nextNumberForMachine(last, owner));
     expect(numbersOf(seat).filter((number, last) => number <= last || numbersOf(seat + 1).includes(number))).toEqual(
       [],
     );
@@ -17,7 +17,7 @@ it('gives neighbouring seats different numbers from any starting point', () => {
 
 it('keeps the numbers that a former coordinator gave when it copies the counters', () => {
   const own = { term: 1, epoch: 9, nodeNumber: 17, revocation: 0, receipt: 9 };
-  const merged = mergedCounters(
+  const merged = mergeCounters(
     Buffer.from(JSON.stringify(own)),
     JSON.stringify({ ...own, term: 2, nodeNumber: 10, receipt: 2 }),
   );
@@ -26,12 +26,12 @@ it('keeps the numbers that a former coordinator gave when it copies the counters
 
 it("merges one machine's new password with the other's new name and home, in either order", () => {
   const base = { email: 'a@example.org', username: 'ada', passwordHash: 'old', home: 'a', epoch: 1, sessionsAfter: 0 };
-  const first = revised(base, { ...base, passwordHash: 'new', username: 'ada-1', sessionsAfter: 5 }, 1);
-  const second = revised(base, { ...base, username: 'ada-2', home: 'b', epoch: 2 }, 2);
-  const merged = mergedAccount(first, second);
+  const first = bumpAccountRevisions(base, { ...base, passwordHash: 'new', username: 'ada-1', sessionsAfter: 5 }, 1);
+  const second = bumpAccountRevisions(base, { ...base, username: 'ada-2', home: 'b', epoch: 2 }, 2);
+  const merged = mergeAccountVersions(first, second);
   expect(merged).toMatchObject({ passwordHash: 'new', username: 'ada-2', home: 'b', sessionsAfter: 5 });
-  expect(mergedAccount(second, first)).toEqual(merged);
-  expect(mergedAccount(merged, base)).toEqual(merged);
+  expect(mergeAccountVersions(second, first)).toEqual(merged);
+  expect(mergeAccountVersions(merged, base)).toEqual(merged);
 });
 
 it('takes neither a read nor a cursor from before a reset for a confirmation', async ({ signal }) => {

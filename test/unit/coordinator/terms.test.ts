@@ -1,15 +1,15 @@
 /** How a restored coordinator begins a new term, and how it tells members how far it is. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Counters, givesNumber } from '../../../coordinator/directory/counters.js';
+import { CoordinatorCounters, isCounterWrite } from '../../../coordinator/directory/counters.js';
 import { Invitations } from '../../../coordinator/directory/invitations.js';
 import { NetworkKey } from '../../../coordinator/directory/network-key.js';
-import { Terms } from '../../../coordinator/directory/terms.js';
+import { CoordinatorTerms } from '../../../coordinator/directory/terms.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { randomHex, systemRandom } from '../../../protocol/runtime/random.js';
-import { Lineage } from '../../../protocol/runtime/store/lineage.js';
+import { DataFolderLineage } from '../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemberList } from '../../../protocol/trust/members.js';
-import { checkWitness } from '../../../protocol/trust/witness.js';
+import { verifyCoordinatorProgressToken } from '../../../protocol/trust/witness.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
 let key: NodeKey;
@@ -22,9 +22,9 @@ beforeEach(async () => {
 
 /** A start of the coordinator on what the disk holds. */
 async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, restoredAs?: string) {
-  const lineage = await Lineage.open(disk, clock, randomHex(systemRandom, 16), givesNumber);
+  const lineage = await DataFolderLineage.open(disk, clock, randomHex(systemRandom, 16), isCounterWrite);
   const { store } = lineage;
-  const counters = new Counters({ store }, { isFromKey });
+  const counters = new CoordinatorCounters({ store }, { isFromKey });
   await counters.start();
   const members = new MemberList(
     { store, log: silentLogger },
@@ -33,7 +33,7 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, 
   const deps = { store, clock, signer: key, counters, members, random: systemRandom, memberOps: () => [] };
   const invitations = new Invitations(deps, { network: 'testnet' });
   const networkKey = new NetworkKey({ signer: key, random: systemRandom }, knownKey);
-  const terms = new Terms(
+  const terms = new CoordinatorTerms(
     { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },
     { network: 'testnet', storeId: restoredAs ?? 'ab'.repeat(16), isRestored: restoredAs !== undefined },
   );
@@ -163,7 +163,8 @@ it('tells everybody how far it is once a minute, and soon when a number was give
       clock.advance(1000);
       await new Promise((resolve) => setImmediate(resolve));
       const news = terms.news();
-      if (news !== undefined) told.push(checkWitness(news, { network: 'testnet', coordinator: key.peerId }).mark);
+      if (news !== undefined)
+        told.push(verifyCoordinatorProgressToken(news, { network: 'testnet', coordinator: key.peerId }).mark);
     }
     return told.splice(0).length;
   };

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Peer } from '../../../coordinator/members/peer.js';
-import { Witnesses } from '../../../coordinator/members/witnesses.js';
-import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { IndirectProber } from '../../../coordinator/members/witnesses.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 describe('who else reaches a node that is lost', () => {
@@ -12,7 +12,7 @@ describe('who else reaches a node that is lost', () => {
   const listeners = new Set<(peer: Peer) => void>();
   let asked: string[];
   let says: Record<string, boolean | 'nothing' | undefined>;
-  let witnesses: Witnesses;
+  let witnesses: IndirectProber;
 
   const put = (peerId: string, change: Partial<Peer> = {}) => {
     const record = { peerId, name: peerId.toUpperCase(), state: 'serving' } as Peer['record'];
@@ -23,19 +23,19 @@ describe('who else reaches a node that is lost', () => {
   const lose = (peerId: string, lostAtMs = clock.monotonic()) =>
     put(peerId, { presence: 'unroutable', routable: false, lostAtMs, logPartners: ['e'] });
   const settled = async () => {
-    for (let turn = 0; turn < 10; turn++) await nextTurn();
+    for (let turn = 0; turn < 10; turn++) await yieldToEventLoop();
   };
 
   beforeEach(async () => {
     peers.clear();
     asked = [];
     says = {};
-    witnesses = new Witnesses({
+    witnesses = new IndirectProber({
       ask: async (witness, _, signal) => {
         asked.push(witness);
         const word = says[witness];
         if (word === undefined) throw new Error('it does not know this question');
-        return word === 'nothing' ? orAborted(new Promise<boolean>(() => {}), signal) : word;
+        return word === 'nothing' ? raceWithAbortSignal(new Promise<boolean>(() => {}), signal) : word;
       },
       registry: {
         get: (peerId) => peers.get(peerId),

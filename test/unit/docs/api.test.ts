@@ -1,6 +1,6 @@
 /** docs/reference/api.md says of each endpoint of Galaxy whether a node has it, as the routes do. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { EMPTY_LISTS } from '../../../node/api/site/absent.js';
+import { EMPTY_LIST_ENDPOINTS } from '../../../node/api/site/unimplemented.js';
 import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
 import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
 import { type Endpoint, galaxyEndpoints, isBelow, routesFor } from '../../support/galaxy-endpoints.js';
@@ -30,7 +30,7 @@ function written(): Map<string, Row> {
 /** What the list has to say: the routes decide whether an endpoint is there, a person what lacks. */
 function judge(endpoint: Endpoint, routes: readonly Endpoint[], row: Row | undefined): Row {
   if (routesFor(endpoint, routes).length > 0) {
-    if (EMPTY_LISTS.includes(endpoint.path)) return { state: 'partial', remark: ALWAYS_EMPTY };
+    if (EMPTY_LIST_ENDPOINTS.includes(endpoint.path)) return { state: 'partial', remark: ALWAYS_EMPTY };
     if (!row || row.state === 'absent' || row.remark === ALWAYS_EMPTY) return { state: 'supported', remark: '' };
     return row;
   }

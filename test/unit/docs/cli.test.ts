@@ -1,5 +1,5 @@
 import { it } from 'vitest';
-import { allCommands, type CommandInfo, commandTree } from '../../../bin/cli/help/command-tree.js';
+import { buildCommandTree, type CommandInfo, flattenCommandTree } from '../../../bin/cli/help/command-tree.js';
 import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
 import { createNodeProgram } from '../../../bin/node-commands/program.js';
 import { cell, expectSection, table } from '../../fixtures/docs/markdown.js';
@@ -24,6 +24,6 @@ function renderCommand(command: CommandInfo): string {
 
 it('the command reference matches the help of both programs', () => {
   const programs = [createNodeProgram(), createCoordinatorProgram()];
-  const commands = programs.flatMap((program) => allCommands(commandTree(program, {})));
+  const commands = programs.flatMap((program) => flattenCommandTree(buildCommandTree(program, {})));
   expectSection('docs/reference/cli.md', 'commands', commands.map(renderCommand).join('\n\n'));
 });

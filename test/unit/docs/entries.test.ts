@@ -1,12 +1,16 @@
 /** The entry types in docs/design/protocol/log.md are those of the code, with what their definitions say. */
 import { describe, it } from 'vitest';
-import { ENTRIES, ENTRY_VERSION } from '../../../protocol/account/entries.js';
+import { ENTRY_DEFINITIONS, ENTRY_VERSION } from '../../../protocol/account/entries.js';
 import { expectSection, table } from '../../fixtures/docs/markdown.js';
 
 describe('the entry types in docs/design/protocol/log.md', () => {
   it('are those that nodes read and write', () => {
-    const rows = Object.entries(ENTRIES).map(([type, { said }]) => [`\`${type}\``, said]);
+    const rows = Object.entries(ENTRY_DEFINITIONS).map(([type, { said }]) => [`\`${type}\``, said]);
     const version = `Each is of version ${ENTRY_VERSION}.`;
-    expectSection('docs/design/protocol/log.md', 'entry types', `${table(['type', 'what it says'], rows)}\n\n${version}`);
+    expectSection(
+      'docs/design/protocol/log.md',
+      'entry types',
+      `${table(['type', 'what it says'], rows)}\n\n${version}`,
+    );
   });
 });

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type CommandInfo, commandTree } from '../../../bin/cli/help/command-tree.js';
+import { buildCommandTree, type CommandInfo } from '../../../bin/cli/help/command-tree.js';
 import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
 import { createNodeProgram } from '../../../bin/node-commands/program.js';
 import { filesBelow, ROOT, textOf } from '../../fixtures/docs/markdown.js';
@@ -103,7 +103,7 @@ describe('what the documents point to', () => {
 });
 
 describe('the commands that are named', () => {
-  const programs = [createNodeProgram(), createCoordinatorProgram()].map((program) => commandTree(program, {}));
+  const programs = [createNodeProgram(), createCoordinatorProgram()].map((program) => buildCommandTree(program, {}));
 
   /** The words after the program's name, where it is written as a command: on a line of its own or in backquotes. */
   function named(text: string, program: string): string[][] {

@@ -41,7 +41,9 @@ describe('the pages of the protocol', () => {
 
   it('name each call on the page of its protocol', () => {
     const missing = calls.filter(({ protocol, name }) =>
-      (PAGES[protocol] ?? [protocol]).every((page) => !textOf(`docs/design/protocol/${page}.md`).includes(`\`${name}\``)),
+      (PAGES[protocol] ?? [protocol]).every(
+        (page) => !textOf(`docs/design/protocol/${page}.md`).includes(`\`${name}\``),
+      ),
     );
     expect(missing.map(({ protocol, name }) => `${protocol}: ${name}`)).toEqual([]);
   });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { COORDINATOR_ENVIRONMENT_PREFIX, COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
-import { environmentName, type OptionSpecs } from '../../../protocol/runtime/config/config.js';
+import { type OptionSpecs, toEnvironmentVariableName } from '../../../protocol/runtime/config/config.js';
 import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
 
 const FILE = 'docs/reference/options.md';
@@ -12,7 +12,7 @@ function render(specs: OptionSpecs, prefix: string): string {
     Object.entries(specs).map(([name, { default: value, doc, secret, live }]) => [
       `\`${name}\``,
       `\`${cell(JSON.stringify(value))}\``,
-      `\`${environmentName(prefix, name)}\``,
+      `\`${toEnvironmentVariableName(prefix, name)}\``,
       live ? 'at once' : 'after a restart',
       cell(doc) + (secret ? ' Never shown by `config show`.' : ''),
     ]),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { blake3 } from '@noble/hashes/blake3.js';
 import { describe, expect, it } from 'vitest';
-import { chunkCount, encodeManifest, manifestId } from '../../../protocol/blobs/manifest.js';
+import { chunkCount, computeBlobId, encodeManifest } from '../../../protocol/blobs/manifest.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
@@ -70,7 +70,7 @@ describe('the test values of docs/design/protocol/README.md', () => {
     const hashes = Array.from({ length: chunkCount(bytes.length) }, (_, chunk) =>
       blake3(bytes.subarray(chunk * CHUNK_BYTES, (chunk + 1) * CHUNK_BYTES)),
     );
-    expect(manifestId(encodeManifest(bytes.length, Buffer.concat(hashes)))).toBe(value(`${name} id`));
+    expect(computeBlobId(encodeManifest(bytes.length, Buffer.concat(hashes)))).toBe(value(`${name} id`));
     expect(idOf(manifestOf(bytes))).toBe(value(`${name} id`));
   });
 

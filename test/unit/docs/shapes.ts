@@ -1,11 +1,18 @@
 /** Writes a schema in the short notation that docs/design/protocol/messages.md explains. */
 import { z } from 'zod';
-import { multiaddrs, peerId, publicUrl, time, token } from '../../../protocol/calls/shapes.js';
+import { multiaddrs, peerId, publicUrl, signedTokenSchema, unixMillisSchema } from '../../../protocol/calls/shapes.js';
 import { networkSchema } from '../../../protocol/trust/credential.js';
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
-const NAMED = { network: networkSchema, multiaddrs, PeerId: peerId, url: publicUrl, time, token };
+const NAMED = {
+  network: networkSchema,
+  multiaddrs,
+  PeerId: peerId,
+  url: publicUrl,
+  time: unixMillisSchema,
+  token: signedTokenSchema,
+};
 const NAMES = new Map<unknown, string>(Object.entries(NAMED).map(([name, schema]) => [schema, name]));
 
 /** The shapes that a schema allows: one, or one for each member of a union. */

@@ -3,19 +3,19 @@
  * A name that is refused as "not supported" is refused; anything else that the code says means that it knows the name.
  */
 import { describe, expect, it } from 'vitest';
-import { assertionNames } from '../../../node/commands/tool-test/assertions.js';
+import { listSupportedAssertions } from '../../../node/commands/tool-test/assertions.js';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
-import { parseDiscover } from '../../../node/toolbox/outputs/discover-xml.js';
-import { parseActions } from '../../../node/toolbox/outputs/output-actions.js';
+import { parseDiscoverDatasets } from '../../../node/toolbox/outputs/discover-xml.js';
+import { parseOutputActions } from '../../../node/toolbox/outputs/output-actions.js';
 import { parseOutputs } from '../../../node/toolbox/outputs/output-xml.js';
-import { parseFilter } from '../../../node/toolbox/parameters/option-filters.js';
-import { dynamicOptionsOf } from '../../../node/toolbox/parameters/options-xml.js';
+import { parseOptionFilter } from '../../../node/toolbox/parameters/option-filters.js';
+import { parseDynamicOptions } from '../../../node/toolbox/parameters/options-xml.js';
 import { parseInputs } from '../../../node/toolbox/parameters/parameter-xml.js';
 import { parseValidator } from '../../../node/toolbox/parameters/validator.js';
 import { parseRequirements } from '../../../node/toolbox/requirements/requirement-xml.js';
 import type { ToolParameter } from '../../../node/toolbox/tool.js';
 import { NEWEST_PROFILE, OLDEST_PROFILE, PROFILE_CHANGES } from '../../../node/toolbox/wrapper/profile.js';
-import { COMPARES } from '../../../node/toolbox/wrapper/test-case.js';
+import { TEST_COMPARISON_MODES } from '../../../node/toolbox/wrapper/test-case.js';
 import { readTool } from '../../../node/toolbox/wrapper/wrapper.js';
 import { parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -132,7 +132,7 @@ const FILTERS: Record<string, string> = {
 };
 
 describe('filters of options', () => {
-  held('filters', FILTERS, [], (type) => parseFilter(xml(`<filter type="${type}"/>`)));
+  held('filters', FILTERS, [], (type) => parseOptionFilter(xml(`<filter type="${type}"/>`)));
 });
 
 describe('sources of options', () => {
@@ -146,7 +146,7 @@ describe('sources of options', () => {
         'JSON from a server, with `<postprocess_expression>`; under the address rules of uploads, cached for ten minutes',
     },
     ['from_parameter', 'meta_file_key', 'transform_lines'],
-    (name) => dynamicOptionsOf(xml(`<options ${name}="a"/>`)),
+    (name) => parseDynamicOptions(xml(`<options ${name}="a"/>`)),
   );
 });
 
@@ -188,7 +188,9 @@ const PATTERNS: Record<string, string> = {
 
 describe('patterns of <discover_datasets>', () => {
   held('patterns', PATTERNS, [], (pattern) =>
-    parseDiscover(xml(`<discover_datasets pattern="${pattern.replaceAll('<', '&lt;')}"/>`), { format: 'txt' } as never),
+    parseDiscoverDatasets(xml(`<discover_datasets pattern="${pattern.replaceAll('<', '&lt;')}"/>`), {
+      format: 'txt',
+    } as never),
   );
 });
 
@@ -227,7 +229,7 @@ function actionXml(name: string): XmlElement {
 
 describe('actions of outputs', () => {
   held('actions', ACTIONS, ['<option type="other">', '<filter type="other">'], (name) =>
-    parseActions(actionXml(name), { check: true, python: 3 }),
+    parseOutputActions(actionXml(name), { check: true, python: 3 }),
   );
 });
 
@@ -276,13 +278,13 @@ describe('lists that are data', () => {
   });
 
   it('the assertions of tests', () => {
-    const names = assertionNames();
+    const names = listSupportedAssertions();
     expect(names.length).toBeGreaterThan(15);
     expectSection(FILE, 'assertions', names.map((name) => `\`${name}\``).join(' · '));
   });
 
   it('the comparisons of tests', () => {
-    expectSection(FILE, 'comparisons', COMPARES.map((name) => `\`${name}\``).join(' · '));
+    expectSection(FILE, 'comparisons', TEST_COMPARISON_MODES.map((name) => `\`${name}\``).join(' · '));
   });
 
   it('the data tables that are there without a configuration', () => {

@@ -18,7 +18,7 @@ const OWN: Record<string, string> = {
   'protocol/blobs/recover.ts#readFully': 'its own files',
   'protocol/log/account-loader.ts#checkAccount': 'its own store',
   'protocol/log/draft-check.ts#checkDraft': 'what this process writes',
-  'protocol/log/outline-rows.ts#readOutlines': 'its own store',
+  'protocol/log/record-index-rows.ts#readOutlines': 'its own store',
   'protocol/log/store-account-log.ts#openAccountLog': 'its own store',
   'protocol/trust/identity.ts#openNodeKey': 'its own key',
   'coordinator/app/base.ts#openBase': 'its own store, and options of its operator',

@@ -4,23 +4,24 @@ import { z } from 'zod';
 import { Bitmap } from '../../../protocol/blobs/bitmap.js';
 import { encodeHaveReply, readHaveReply } from '../../../protocol/blobs/frames.js';
 import { accountCalls } from '../../../protocol/calls/account.js';
-import { check } from '../../../protocol/runtime/text/schema-words.js';
+import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
 import { MESSAGE_FIELDS_MAX } from '../../../protocol/wire/limits.js';
-import { decode, parse } from '../../../protocol/wire/rpc.js';
+import { decodeJsonMessage, validateWireMessage } from '../../../protocol/wire/rpc.js';
 import { streamOf } from '../../fixtures/fuzz/decoders.js';
 
 describe('a peer cannot', () => {
   it('end the stack of its reader with brackets', () => {
     const brackets = '['.repeat(20_000) + ']'.repeat(20_000);
     const message = `{"content":{"runs":"tool","target":"cat1","state":{"a":${brackets}}}}`;
-    const read = () => parse('account', accountCalls.landing.response, decode('account', Buffer.from(message)));
+    const read = () =>
+      validateWireMessage('account', accountCalls.landing.response, decodeJsonMessage('account', Buffer.from(message)));
     expect(read).toThrow(expect.objectContaining({ code: 'wire/malformed' }));
   });
 
   it('have hundreds of thousands of fields looked at, to be told what is wrong with the first', () => {
     const fields = Array.from({ length: MESSAGE_FIELDS_MAX + 1 }, (_, at) => `"${at}":0`);
-    const read = () => decode('log', Buffer.from(`{"vector":{${fields}}}`));
+    const read = () => decodeJsonMessage('log', Buffer.from(`{"vector":{${fields}}}`));
     expect(read).toThrow(expect.objectContaining({ code: 'wire/malformed' }));
   });
 
@@ -32,7 +33,7 @@ describe('a peer cannot', () => {
         return Reflect.get(list, name);
       },
     });
-    const { problem } = check(z.object({ runs: z.array(z.object({ key: z.string() })) }), { runs: wrong });
+    const { problem } = validateWithSchema(z.object({ runs: z.array(z.object({ key: z.string() })) }), { runs: wrong });
     expect(problem).toMatchObject({ path: 'runs.0', reason: 'must be an object, got a number' });
     expect(looks).toBe(1);
   });

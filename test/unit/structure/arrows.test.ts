@@ -81,8 +81,8 @@ const ADAPTERS = [
 ];
 /** The imports of adapters by bin/: doctor finds the web client, the demo's dishonest member joins, and a table needs a type. */
 const BIN_TO_ADAPTER = [
-  'bin/doctor/node.ts → node/web/client-keeper.ts',
-  'bin/demo/liar.ts → node/peers/join.ts',
+  'bin/doctor/node.ts → node/web/client-installer.ts',
+  'bin/demo/corrupting-peer.ts → node/peers/join.ts',
   'bin/coordinator-commands/peer-table.ts → coordinator/dashboard/pages.ts',
 ];
 
@@ -138,7 +138,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/formats/yaml.ts',
       // These read a small text and expand no aliases.
       'node/formats/datatypes/sniffing/documents.ts',
-      'node/toolbox/user-tool/adopted.ts',
+      'node/toolbox/user-tool/user-tool-cache.ts',
       'node/toolbox/user-tool/yaml-source.ts',
       // These read administrators' files.
       'bin/',
@@ -150,14 +150,14 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
     ],
   ],
   ['diff', ['node/commands/tool-test/line-diff.ts']],
-  ['ipaddr.js', ['protocol/runtime/addresses.ts', 'node/remote/reach.ts']],
+  ['ipaddr.js', ['protocol/runtime/addresses.ts', 'node/remote/allowed-hosts.ts']],
   ['commander', ['bin/']],
   ['cli-progress', ['bin/cli/progress.ts']],
   ['fastify', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],
   ['@fastify/*', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],
   [
     '@tus/*',
-    ['node/data/uploads/uploads.ts', 'node/data/uploads/carried-uploads.ts', 'node/data/uploads/moving-uploads.ts'],
+    ['node/data/uploads/uploads.ts', 'node/data/uploads/upload-transfer.ts', 'node/data/uploads/upload-handover.ts'],
   ],
   ['@node-rs/*', ['node/accounts/auth/passwords.ts', 'coordinator/directory/sign-in.ts']],
   // Only these files start other processes.
@@ -201,7 +201,7 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     [
       'node/api/users/favorites.ts',
       'node/data/bulk/changes.ts',
-      'node/formats/datatypes/remarks.ts',
+      'node/formats/datatypes/upload-warnings.ts',
       'node/formats/datatypes/sniffing/sample.ts',
       'node/toolbox/parameters/dataset-validator.ts',
       'node/workflows/invocations/when.ts',
@@ -218,7 +218,7 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
   [
     'unpack',
     /\b(?:(?:gunzip|inflate|inflateRaw|unzip)Sync|create(?:Gunzip|Inflate|InflateRaw|Unzip))\(/,
-    ['node/formats/archives/unpack.ts', 'node/workflows/versions.ts'],
+    ['node/formats/archives/decompress.ts', 'node/workflows/versions.ts'],
   ],
   [
     'readForm or request.body',

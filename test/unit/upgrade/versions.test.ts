@@ -1,8 +1,8 @@
 /** Which versions share a network, and who is told to upgrade when they cannot. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { peersBehindText } from '../../../bin/shared-commands/peers-behind.js';
-import { versionRefusal } from '../../../coordinator/members/versions.js';
-import { behindText } from '../../../node/status/version-text.js';
+import { formatPeerVersionSkew } from '../../../bin/shared-commands/peers-behind.js';
+import { findVersionIncompatibility } from '../../../coordinator/members/versions.js';
+import { formatVersionMismatch } from '../../../node/status/version-text.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import {
@@ -22,31 +22,36 @@ const THIRD = { version: '0.3.0', oldest: '0.2.0' };
 describe('versions in one network', () => {
   it('neighbours work together, whichever is the coordinator', () => {
     for (const other of [FIRST, SECOND, THIRD]) {
-      expect([versionRefusal(other, SECOND), versionRefusal(SECOND, other)]).toEqual([undefined, undefined]);
+      expect([findVersionIncompatibility(other, SECOND), findVersionIncompatibility(SECOND, other)]).toEqual([
+        undefined,
+        undefined,
+      ]);
     }
   });
 
   it('where there is no common version, the older side is named', () => {
     const data = { version: '0.1.0', needed: '0.2.0' };
-    expect(versionRefusal(FIRST, THIRD)).toMatchObject({ code: 'protocol-version', data });
-    expect(versionRefusal(THIRD, FIRST)).toMatchObject({ code: 'coordinator-version', data });
-    expect(versionRefusal(FIRST, SECOND, [{ ...THIRD, name: 'Oslo' }])).toMatchObject({
+    expect(findVersionIncompatibility(FIRST, THIRD)).toMatchObject({ code: 'protocol-version', data });
+    expect(findVersionIncompatibility(THIRD, FIRST)).toMatchObject({ code: 'coordinator-version', data });
+    expect(findVersionIncompatibility(FIRST, SECOND, [{ ...THIRD, name: 'Oslo' }])).toMatchObject({
       code: 'protocol-version',
       data,
     });
   });
 
   it('a node says whether it or its coordinator is behind', () => {
-    expect(behindText('0.9.0', '0.10.0')).toEqual([expect.stringMatching(/^This node is behind: it runs 0\.9\.0/)]);
-    expect(behindText('0.10.0', '0.9.0')).toEqual([expect.stringMatching(/^The coordinator is behind/)]);
-    expect([behindText('0.2.0', '0.2.0'), behindText('0.2.0', undefined)]).toEqual([[], []]);
+    expect(formatVersionMismatch('0.9.0', '0.10.0')).toEqual([
+      expect.stringMatching(/^This node is behind: it runs 0\.9\.0/),
+    ]);
+    expect(formatVersionMismatch('0.10.0', '0.9.0')).toEqual([expect.stringMatching(/^The coordinator is behind/)]);
+    expect([formatVersionMismatch('0.2.0', '0.2.0'), formatVersionMismatch('0.2.0', undefined)]).toEqual([[], []]);
   });
 
   it('nobody is behind who has left, was revoked or never came, and ten are named at most', () => {
     const peer = { name: 'Oslo', version: '0.1.0', state: 'serving', presence: 'alive' };
     const others = [{ presence: 'left' }, { state: 'revoked' }, { version: '' }].map((one) => ({ ...peer, ...one }));
-    expect(peersBehindText('0.2.0', others)).toEqual([]);
-    expect(peersBehindText('0.2.0', Array(12).fill(peer))).toEqual([expect.stringMatching(/\) and 2 more$/)]);
+    expect(formatPeerVersionSkew('0.2.0', others)).toEqual([]);
+    expect(formatPeerVersionSkew('0.2.0', Array(12).fill(peer))).toEqual([expect.stringMatching(/\) and 2 more$/)]);
   });
 });
 

@@ -2,7 +2,7 @@
 import { computed } from 'vue';
 import type { NodeRow } from '../../../watch/views.js';
 import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../standing.js';
-import { capitalise, formatCount, inBytes } from '../words.js';
+import { capitalise, formatBytes, formatCount } from '../words.js';
 import StateMark from './state-mark.vue';
 
 const props = defineProps<{ node: NodeRow }>();
@@ -20,8 +20,8 @@ const isResponding = computed(() => props.node.presence === 'alive');
     <td class="number">{{ isResponding ? `${node.running} / ${node.slots}` : '–' }}</td>
     <td class="number wide">{{ isResponding ? formatCount(node.queued) : '–' }}</td>
     <td class="number wide">{{ formatCount(node.accounts) }}</td>
-    <td class="number wide">{{ node.atRiskBytes > 0 ? inBytes(node.atRiskBytes) : '–' }}</td>
-    <td class="number wide">{{ isResponding ? inBytes(node.freeBytes) : '–' }}</td>
+    <td class="number wide">{{ node.atRiskBytes > 0 ? formatBytes(node.atRiskBytes) : '–' }}</td>
+    <td class="number wide">{{ isResponding ? formatBytes(node.freeBytes) : '–' }}</td>
     <td class="wide version-column">{{ node.version || '–' }} <span v-if="node.isBehind" class="tag">behind</span></td>
   </tr>
 </template>

@@ -8,7 +8,7 @@ import type { NodeRow, TrafficFlow } from '../../../watch/views.js';
 import { labelTexts, placeLabels } from '../labels.js';
 import { useWidth } from '../size.js';
 import { getNodeStatus, NODE_STATUS_STYLES, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from '../standing.js';
-import { counted } from '../words.js';
+import { pluralise } from '../words.js';
 import {
   BORDERS,
   clusterNodes,
@@ -221,6 +221,6 @@ function enter({ members }: NodeCluster): void {
       Visitors</span
     >
     <span v-if="labels.includes(undefined)" class="quiet">Zoom in for more names</span>
-    <span v-if="unplaced" class="quiet">{{ counted(unplaced, 'node') }} without a location</span>
+    <span v-if="unplaced" class="quiet">{{ pluralise(unplaced, 'node') }} without a location</span>
   </div>
 </template>

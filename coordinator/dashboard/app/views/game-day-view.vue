@@ -8,7 +8,7 @@ import ProblemNote from '../parts/problem-note.vue';
 import StateMark from '../parts/state-mark.vue';
 import { requestJson } from '../session.js';
 import { SHAPES, type StatusBadge } from '../standing.js';
-import { formatDateTime, inTime } from '../words.js';
+import { formatDateTime, formatDuration } from '../words.js';
 
 const VERDICTS: Record<GameDayCheckResult['verdict'], StatusBadge> = {
   kept: { label: 'Kept', tone: 'good', shape: SHAPES.tick },
@@ -90,7 +90,7 @@ async function end(): Promise<void> {
           {{
             game.isOver
               ? `This game day is over. It began on ${formatDateTime(game.startedAt)}.`
-              : `It began ${inTime(now - game.startedAt)} ago.`
+              : `It began ${formatDuration(now - game.startedAt)} ago.`
           }}
         </p>
       </div>

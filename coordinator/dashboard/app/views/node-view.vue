@@ -12,12 +12,12 @@ import { requestJson } from '../session.js';
 import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../standing.js';
 import {
   capitalise,
+  formatBytes,
   formatCoordinates,
   formatCount,
   formatDateTime,
   formatTimeOfDay,
   formatWithUnit,
-  inBytes,
 } from '../words.js';
 
 const props = defineProps<{ peer: string }>();
@@ -55,8 +55,8 @@ const facts = computed(() => {
   return [
     ['Jobs', `${node.value.running} running in ${node.value.slots} slots, ${formatCount(node.value.queued)} waiting`],
     ['Accounts', formatCount(node.value.accounts)],
-    ['At risk', inBytes(node.value.atRiskBytes)],
-    ['Free', inBytes(node.value.freeBytes)],
+    ['At risk', formatBytes(node.value.atRiskBytes)],
+    ['Free', formatBytes(node.value.freeBytes)],
     ['Version', version && `${version}${isBehind ? ' (behind)' : ''}`],
     ['Location', location ? formatCoordinates(location) : 'Unknown'],
     ['Access', urlVerified ? `At ${publicUrl}` : `Through the coordinator: ${urlReason}`],

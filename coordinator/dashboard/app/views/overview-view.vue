@@ -6,7 +6,7 @@ import EventList from '../parts/event-list.vue';
 import NodeTable from '../parts/node-table.vue';
 import WorldMap from '../parts/world-map.vue';
 import { getNodeStatus } from '../standing.js';
-import { counted, formatCoordinates, formatCount, inBytes } from '../words.js';
+import { formatBytes, formatCoordinates, formatCount, pluralise } from '../words.js';
 
 const FLOWS_LISTED = 20;
 
@@ -44,8 +44,8 @@ const headline = computed(() => {
   if (connectionError.value) return 'The state of the network is not known';
   if (members === 0) return 'The network has no nodes yet';
   if (serving === 0) return 'No node is serving users';
-  if (lost > 0) return `${counted(lost, 'node is', 'nodes are')} not responding`;
-  if (troubled > 0) return `${counted(troubled, 'node has', 'nodes have')} a problem`;
+  if (lost > 0) return `${pluralise(lost, 'node is', 'nodes are')} not responding`;
+  if (troubled > 0) return `${pluralise(troubled, 'node has', 'nodes have')} a problem`;
   return summary.value?.notices.length ? 'The coordinator needs attention' : 'All is well';
 });
 
@@ -57,8 +57,8 @@ const figures = computed(() => {
     { name: 'Jobs running', value: formatCount(running), more: `in ${formatCount(slots)} slots` },
     { name: 'Jobs waiting', value: formatCount(queued), more: 'for a slot' },
     { name: 'Accounts', value: formatCount(accounts), more: 'in the network' },
-    { name: 'At risk', value: inBytes(atRisk), more: 'not fully replicated' },
-    { name: 'Repository', value: inBytes(bytes), more: `${inBytes(freeBytes)} free` },
+    { name: 'At risk', value: formatBytes(atRisk), more: 'not fully replicated' },
+    { name: 'Repository', value: formatBytes(bytes), more: `${formatBytes(freeBytes)} free` },
   ];
 });
 </script>
@@ -87,7 +87,7 @@ const figures = computed(() => {
         <summary>Where visitors came from in the last 30 to 60 minutes</summary>
         <ul class="ways">
           <li v-for="(way, index) in ways.slice(0, FLOWS_LISTED)" :key="index">
-            About {{ counted(way.visitors, 'visitor') }} from around {{ formatCoordinates(way.from) }} went to
+            About {{ pluralise(way.visitors, 'visitor') }} from around {{ formatCoordinates(way.from) }} went to
             {{ nodes.get(way.to)?.name }}.
           </li>
         </ul>

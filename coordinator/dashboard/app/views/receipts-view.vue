@@ -5,7 +5,7 @@ import { useAction, useApiQuery } from '../asking.js';
 import { nodes } from '../live.js';
 import ProblemNote from '../parts/problem-note.vue';
 import { requestJson } from '../session.js';
-import { counted, formatCount, formatDateTime, inBytes } from '../words.js';
+import { formatBytes, formatCount, formatDateTime, pluralise } from '../words.js';
 
 const drained = () => [...nodes.value.values()].filter(({ receipt }) => receipt !== null).length;
 const { response, problem: listProblem } = useApiQuery<ReceiptView[]>(() => 'receipts', { again: drained });
@@ -56,7 +56,7 @@ async function take({ target }: Event): Promise<void> {
           <td>{{ formatDateTime(one.issuedAt) }}</td>
           <td class="number wide">{{ formatCount(one.accounts) }}</td>
           <td class="number wide">{{ formatCount(one.blobs) }}</td>
-          <td class="number wide">{{ inBytes(one.bytes) }}</td>
+          <td class="number wide">{{ formatBytes(one.bytes) }}</td>
           <td class="number wide">{{ one.copiesLeast }}</td>
           <td class="number">
             <button
@@ -80,7 +80,9 @@ async function take({ target }: Event): Promise<void> {
     <ProblemNote :text="problem" />
     <p v-if="valid" class="note good" role="status">
       Valid. This coordinator signed it on {{ formatDateTime(valid.issuedAt) }}. {{ valid.name }} was drained with
-      {{ counted(valid.accounts, 'account') }} and {{ counted(valid.blobs, 'file') }} ({{ inBytes(valid.bytes) }}).
+      {{ pluralise(valid.accounts, 'account') }} and {{ pluralise(valid.blobs, 'file') }} ({{
+        formatBytes(valid.bytes)
+      }}).
     </p>
   </form>
 </template>

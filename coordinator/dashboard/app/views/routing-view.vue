@@ -4,7 +4,7 @@ import type { RoutingView } from '../../../watch/views.js';
 import { useAction } from '../asking.js';
 import ProblemNote from '../parts/problem-note.vue';
 import { requestJson } from '../session.js';
-import { capitalise, counted, formatCoordinates } from '../words.js';
+import { capitalise, formatCoordinates, pluralise } from '../words.js';
 
 const address = ref('');
 const route = shallowRef<RoutingView>();
@@ -52,7 +52,7 @@ async function explain(): Promise<void> {
         </tr>
       </tbody>
     </table>
-    <p v-if="route.others" class="quiet">{{ counted(route.others, 'more node') }} would cost more.</p>
+    <p v-if="route.others" class="quiet">{{ pluralise(route.others, 'more node') }} would cost more.</p>
     <template v-if="route.reasons.length">
       <h3>Also considered</h3>
       <ul>

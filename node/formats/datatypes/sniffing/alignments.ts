@@ -1,31 +1,31 @@
 /** Sniffers for text alignment formats and related ones. */
-import type { Sample } from './sample.js';
-import { firstWord, isDigits, isStrand, isWhole, trimEnd, words } from './values.js';
+import type { FileSample } from './sample.js';
+import { firstWord, isDigits, isIntegerText, isStrand, splitOnWhitespace, trimEnd } from './values.js';
 
-const isCount = (text: string | undefined) => isWhole(text) && Number(text) >= 0;
+const isCount = (text: string | undefined) => isIntegerText(text) && Number(text) >= 0;
 
-export function isSam(sample: Sample): boolean {
+export function isSam(sample: FileSample): boolean {
   const reads = sample.first(5, (line) => line.trim() !== '' && !line.startsWith('@'));
   return reads.length > 0 && reads.every(isRead);
 }
 
 function isRead(line: string): boolean {
   const fields = line.trim().split('\t');
-  return fields.length >= 11 && [1, 3, 4, 7, 8].every((column) => isWhole(fields[column]));
+  return fields.length >= 11 && [1, 3, 4, 7, 8].every((column) => isIntegerText(fields[column]));
 }
 
 /** Whether the file is a SAM header without reads, such as a sequence dictionary. */
-export function isSamHeader(sample: Sample): boolean {
+export function isSamHeader(sample: FileSample): boolean {
   const { wholeLines } = sample;
   return wholeLines.length > 0 && wholeLines.every((line) => /^@(?:HD|SQ|RG|PG|CO)\t/.test(line));
 }
 
-export function isPileup(sample: Sample): boolean {
+export function isPileup(sample: FileSample): boolean {
   const rows = sample.rows().filter(([first]) => !first?.startsWith('#'));
   return rows.length > 0 && rows.every((row) => row.length >= 5 && isCount(row[1]) && /^[ACGTN]$/i.test(row[2] ?? ''));
 }
 
-export function isPsl(sample: Sample): boolean {
+export function isPsl(sample: FileSample): boolean {
   const lines = sample.first(10, (line) => !/^(?:browser|track)/.test(line));
   const end = lines.findIndex((line) => line.trim() === '');
   const rows = lines.slice(0, end < 0 ? undefined : end);
@@ -39,14 +39,14 @@ function isPslRow(row: readonly string[]): boolean {
   return counts.every((column) => isCount(row[column])) && lists.flat().every(isCount);
 }
 
-export function isPaf(sample: Sample): boolean {
+export function isPaf(sample: FileSample): boolean {
   const rows = sample.rows();
   return (
     rows.length > 0 &&
     rows.every(
       (row) =>
         row.length >= 12 &&
-        [1, 2, 3, 6, 7, 8, 9, 10, 11].every((column) => isWhole(row[column])) &&
+        [1, 2, 3, 6, 7, 8, 9, 10, 11].every((column) => isIntegerText(row[column])) &&
         /^[+-]$/.test(row[4] ?? '') &&
         Number(row[11]) >= 0 &&
         Number(row[11]) <= 255 &&
@@ -55,36 +55,36 @@ export function isPaf(sample: Sample): boolean {
   );
 }
 
-export function isMaf(sample: Sample): boolean {
+export function isMaf(sample: FileSample): boolean {
   return sample.wholeLines.length > 1 && firstWord(sample.wholeLines[0]) === '##maf';
 }
 
-export function isTaf(sample: Sample): boolean {
+export function isTaf(sample: FileSample): boolean {
   return firstWord(sample.lines[0]) === '#taf';
 }
 
-export function isLav(sample: Sample): boolean {
+export function isLav(sample: FileSample): boolean {
   return sample.wholeLines.length > 1 && sample.startsWith('#:lav');
 }
 
-export function isAxt(sample: Sample): boolean {
+export function isAxt(sample: FileSample): boolean {
   const start = sample.wholeLines.findIndex((line) => !line.startsWith('#'));
   const lines = sample.wholeLines[start]?.startsWith('0 ') ? sample.wholeLines.slice(start, start + 4) : [];
-  const [summary = [], first = [], second = [], blank = []] = lines.map(words);
+  const [summary = [], first = [], second = [], blank = []] = lines.map(splitOnWhitespace);
   const numbers = [2, 3, 5, 6, 8].every((column) => isDigits(summary[column]));
   if (summary.length !== 9 || summary[0] !== '0' || !numbers || !isStrand(summary[7])) return false;
   return first.length === 1 && second.length === 1 && blank.length === 0;
 }
 
-export function isChain(sample: Sample): boolean {
+export function isChain(sample: FileSample): boolean {
   const { start } = sample;
-  const head = /^\s*chain/.test(sample.lines[start] ?? '') ? words(sample.lines[start]) : [];
+  const head = /^\s*chain/.test(sample.lines[start] ?? '') ? splitOnWhitespace(sample.lines[start]) : [];
   if (head.length !== 12 && head.length !== 13) return false;
   if (![4, 9].every((column) => /^[+-]$/.test(head[column] ?? ''))) return false;
   if (![3, 5, 6].every((column) => isDigits(head[column]))) return false;
   let last = 0;
   for (const line of sample.lines.slice(start + 1)) {
-    const row = words(line);
+    const row = splitOnWhitespace(line);
     if (row.length === 0) break;
     if (last === 1 || (row.length !== 1 && row.length !== 3) || !row.every(isDigits)) return false;
     last = row.length;
@@ -92,46 +92,46 @@ export function isChain(sample: Sample): boolean {
   return last === 1;
 }
 
-export function isNet(sample: Sample): boolean {
+export function isUcscNet(sample: FileSample): boolean {
   const { start } = sample;
-  const head = /^\s*net/.test(sample.lines[start] ?? '') ? words(sample.lines[start]) : [];
+  const head = /^\s*net/.test(sample.lines[start] ?? '') ? splitOnWhitespace(sample.lines[start]) : [];
   if (head.length !== 3 || !isDigits(head[2])) return false;
   const child = sample.lines[start + 1] ?? '';
-  const row = words(child);
+  const row = splitOnWhitespace(child);
   if (!child.startsWith(' ') || row.length < 7 || row.length > 41 || !/^(?:fill|gap)$/.test(row[0] ?? '')) return false;
   return [1, 2, 5, 6].every((column) => isDigits(row[column])) && /^[+-]$/.test(row[4] ?? '');
 }
 
 /** Whether the file is 4DN pairs (chromatin contacts) without the alignment columns of pairsam. */
-export function isPairs(sample: Sample): boolean {
+export function is4dnPairs(sample: FileSample): boolean {
   return sample.startsWith('## pairs format') && !hasAlignments(sample);
 }
 
-export function isPairsam(sample: Sample): boolean {
+export function isPairsam(sample: FileSample): boolean {
   return sample.startsWith('## pairs format') && hasAlignments(sample);
 }
 
-function hasAlignments({ lines }: Sample): boolean {
+function hasAlignments({ lines }: FileSample): boolean {
   return lines.some((line) => line.startsWith('#columns:') && /\bsam1\b/.test(line));
 }
 
-export function isGfa1(sample: Sample): boolean {
+export function isGfa1(sample: FileSample): boolean {
   return isGraph(sample, '1.0', (row) => {
     const signs = [row[2], row[4]].every((sign) => sign === '+' || sign === '-');
     if (row[0] === 'S') return row.length >= 3;
     if (row[0] === 'L') return row.length >= 6 && signs;
-    if (row[0] === 'C') return row.length >= 7 && signs && isWhole(row[5]);
+    if (row[0] === 'C') return row.length >= 7 && signs && isIntegerText(row[5]);
     return row[0] === 'P' && row.length >= 4;
   });
 }
 
 const GFA2_FIELDS: Readonly<Record<string, number>> = { S: 3, F: 8, E: 9, G: 6, O: 3, U: 3 };
 
-export function isGfa2(sample: Sample): boolean {
+export function isGfa2(sample: FileSample): boolean {
   return isGraph(sample, '2.0', (row) => row.length >= (GFA2_FIELDS[row[0] ?? ''] ?? Number.POSITIVE_INFINITY));
 }
 
-function isGraph(sample: Sample, version: string, fits: (row: readonly string[]) => boolean): boolean {
+function isGraph(sample: FileSample, version: string, fits: (row: readonly string[]) => boolean): boolean {
   const rows = sample.rows().filter(([first]) => !first?.startsWith('#'));
   const header = rows.findIndex(([first]) => first === 'H');
   const before = header < 0 ? rows : rows.slice(0, header);

@@ -1,65 +1,65 @@
 /** Sniffers that identify archive formats by their members. */
-import type { Member, Packing, Sample } from './sample.js';
+import type { FileSample, SampleCompression, SampledArchiveMember } from './sample.js';
 
-const baseName = ({ name }: Member) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
+const baseName = ({ name }: SampledArchiveMember) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
 
-export const isTar = (sample: Sample): boolean => sample.has(257, 'ustar');
+export const isTar = (sample: FileSample): boolean => sample.has(257, 'ustar');
 
 /** Creates a sniffer for tar archives that contain, in any folder, a file with one of these name endings. */
-export const tarWith =
+export const matchTarMemberSuffix =
   (...endings: string[]) =>
-  (sample: Sample): boolean =>
+  (sample: FileSample): boolean =>
     isTar(sample) && sample.members.some((member) => endings.some((ending) => baseName(member).endsWith(ending)));
 
-export const tarWithPath =
+export const matchTarMemberPath =
   (path: string) =>
-  (sample: Sample): boolean =>
+  (sample: FileSample): boolean =>
     isTar(sample) && sample.members.some(({ name }) => name === path);
 
 /** Creates a sniffer for tar archives whose first file has one of these name endings. */
-export const tarOf =
+export const matchTarFirstFile =
   (...endings: string[]) =>
-  (sample: Sample): boolean => {
+  (sample: FileSample): boolean => {
     const first = isTar(sample) ? sample.members.find(({ isFile }) => isFile) : undefined;
     return first !== undefined && endings.some((ending) => first.name.endsWith(ending));
   };
 
-export const isFast5 = tarOf('.fast5');
+export const isFast5 = matchTarFirstFile('.fast5');
 
-export const isFast5In =
-  (packing: Packing) =>
-  (sample: Sample): boolean =>
+export const matchCompressedFast5 =
+  (packing: SampleCompression) =>
+  (sample: FileSample): boolean =>
     sample.packing === packing && isFast5(sample);
 
-export const isAugustus = tarOf(
+export const isAugustus = matchTarFirstFile(
   ...['_exon_probs.pbl', '_igenic_probs.pbl', '_intron_probs.pbl', '_utr_probs.pbl', '_weightmatrix.txt'],
   ...['_metapars.cfg', '_metapars.utr.cfg', '_parameters.cfg', '_parameters.cgp.cfg'],
 );
 
 /** Whether the file is a Meryl k-mer database: a tar archive with 64 index files. */
-export function isMeryl(sample: Sample): boolean {
+export function isMeryl(sample: FileSample): boolean {
   return isTar(sample) && sample.members.filter(({ name }) => name.endsWith('.merylIndex')).length === 64;
 }
 
-export function isVisium(sample: Sample): boolean {
+export function isVisium(sample: FileSample): boolean {
   const hasFolder = sample.members.some(({ name }) => /^spatial\/?$/.test(name));
   return isTar(sample) && hasFolder && sample.members.filter(({ name }) => name.endsWith('matrix.h5')).length === 2;
 }
 
-const isZip = (sample: Sample) => sample.packing === 'zip';
+const isZip = (sample: FileSample) => sample.packing === 'zip';
 
 /** Creates a sniffer for zip archives that contain all of these files. */
-export const zipWith =
+export const matchZipMembers =
   (...names: string[]) =>
-  (sample: Sample): boolean =>
+  (sample: FileSample): boolean =>
     isZip(sample) && names.every((name) => sample.members.some((member) => member.name === name));
 
-export const zipWithEnding =
+export const matchZipMemberSuffix =
   (...endings: string[]) =>
-  (sample: Sample): boolean =>
+  (sample: FileSample): boolean =>
     isZip(sample) && sample.members.some(({ name }) => endings.some((ending) => name.endsWith(ending)));
 
-export function isSpatialData(sample: Sample): boolean {
+export function isSpatialData(sample: FileSample): boolean {
   const inStore = /(?:^|\/)(?:images|labels|points|shapes|tables)\/[^/]+\/(?:\.zgroup|\.zattrs|zarr\.json)$/;
   return isZip(sample) && sample.members.some(({ name }) => inStore.test(name));
 }
@@ -67,7 +67,7 @@ export function isSpatialData(sample: Sample): boolean {
 /** Creates a sniffer for QIIME 2 archives: one UUID-named folder, whose metadata.yaml gives the type. */
 export const isQiime2 =
   (isVisualization: boolean) =>
-  (sample: Sample): boolean => {
+  (sample: FileSample): boolean => {
     const { members } = sample;
     const [root = ''] = members[0]?.name.split('/') ?? [];
     if (!isZip(sample) || !/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/.test(root)) return false;
@@ -77,7 +77,8 @@ export const isQiime2 =
     return (type.trim() === 'Visualization') === isVisualization;
   };
 
-export function isManyFiles(sample: Sample): boolean {
-  const isOwn = ({ name, size }: Member) => size > 0 && !name.startsWith('__MACOSX/') && !name.endsWith('.DS_Store');
+export function isMultiFileZip(sample: FileSample): boolean {
+  const isOwn = ({ name, size }: SampledArchiveMember) =>
+    size > 0 && !name.startsWith('__MACOSX/') && !name.endsWith('.DS_Store');
   return isZip(sample) && sample.members.filter(isOwn).length > 1;
 }

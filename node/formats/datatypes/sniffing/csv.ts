@@ -11,22 +11,22 @@ const FIELD_CHARS_MAX = 131_072;
 const HEADER_ROWS = 21;
 const PREFERRED = [',', '\t', ';', ' ', ':'];
 
-export interface Dialect {
+export interface CsvDialect {
   delimiter: string;
   quote: string;
 }
 
-export interface TableText {
+export interface CsvSample {
   text: string;
   truncated: boolean;
   /** The delimiter and quote character, as detected by `guessDialect`. */
-  dialect: Dialect | undefined;
+  dialect: CsvDialect | undefined;
 }
 
-export function looksLikeTable({ text, truncated, dialect }: TableText, delimiter: ',' | '\t'): boolean {
+export function looksLikeTable({ text, truncated, dialect }: CsvSample, delimiter: ',' | '\t'): boolean {
   if (dialect?.delimiter !== delimiter || dialect.quote !== '"') return false;
   if (!hasHeader(text.slice(0, DIALECT_CHARS), dialect)) return false;
-  return areEvenRows(readRows(text, { delimiter, quote: '"' }), delimiter === '\t', truncated);
+  return areEvenRows(readCsvRows(text, { delimiter, quote: '"' }), delimiter === '\t', truncated);
 }
 
 /** Whether the first two rows have at least two fields and, if `isStrict`, all rows have the same width. */
@@ -53,15 +53,15 @@ function areEvenRows(rows: Iterable<string[]>, isStrict: boolean, truncated: boo
  * Detects a CSV file's delimiter: spreadsheets use semicolons in decimal-comma locales. `csv_to_tabular.awk` uses the
  * same rule.
  */
-export function csvDelimiter(text: string): ',' | ';' {
+export function detectCsvDelimiter(text: string): ',' | ';' {
   const [first = ''] = /^[^\r\n]*/.exec(text) ?? [];
   return !first.includes(',') && first.includes(';') ? ';' : ',';
 }
 
 /** Yields CSV records. Quoted fields may contain delimiters and newlines. */
-export function* readRows(text: string, dialect: Dialect): Generator<string[], undefined> {
+export function* readCsvRows(text: string, dialect: CsvDialect): Generator<string[], undefined> {
   for (let at = 0; at < text.length; ) {
-    const { fields, end } = readRow(text, at, dialect);
+    const { fields, end } = readCsvRow(text, at, dialect);
     yield fields;
     at = end;
   }
@@ -72,7 +72,11 @@ export function* readRows(text: string, dialect: Dialect): Generator<string[], u
  * Parses the CSV record at `start`. A quote is only special at the start of a field, so 5" is literal. `end` is the
  * offset of the next record, or past the text if there is no final newline.
  */
-export function readRow(text: string, start: number, { delimiter, quote }: Dialect): { fields: string[]; end: number } {
+export function readCsvRow(
+  text: string,
+  start: number,
+  { delimiter, quote }: CsvDialect,
+): { fields: string[]; end: number } {
   const fields: string[] = [];
   for (let at = start; ; ) {
     const field = text[at] === quote ? readQuoted(text, at, delimiter, quote) : readPlain(text, at, '', delimiter);
@@ -111,7 +115,7 @@ function readQuoted(text: string, start: number, delimiter: string, quote: strin
   }
 }
 
-export function guessDialect(whole: string): Dialect | undefined {
+export function guessDialect(whole: string): CsvDialect | undefined {
   const text = whole.slice(0, DIALECT_CHARS);
   const quoted = dialectFromQuotes(text);
   const delimiter = quoted?.delimiter || delimiterFromFrequency(text);
@@ -122,7 +126,7 @@ export function guessDialect(whole: string): Dialect | undefined {
  * Guesses the dialect from the characters around quoted fields: mid-line (`,"…",`), at line start, at line end, or
  * alone.
  */
-function dialectFromQuotes(text: string): Dialect | undefined {
+function dialectFromQuotes(text: string): CsvDialect | undefined {
   const shapes: { before: boolean; after: boolean }[] = [
     { before: true, after: true },
     { before: false, after: true },
@@ -142,8 +146,8 @@ function dialectFromQuotes(text: string): Dialect | undefined {
 
 const isDelimiter = (char: string | undefined) => char !== undefined && !/[\p{L}\p{N}_\n"']/u.test(char);
 
-function quotedFields(text: string, shape: { before: boolean; after: boolean }): Dialect[] {
-  const found: Dialect[] = [];
+function quotedFields(text: string, shape: { before: boolean; after: boolean }): CsvDialect[] {
+  const found: CsvDialect[] = [];
   // Remember the quote styles that are never closed, to avoid a quadratic number of scans to the end of the text.
   const unclosed = new Set<string>();
   for (let at = 0; at < text.length; at++) {
@@ -245,8 +249,8 @@ function evenlySpread(
 type Kind = 'number' | number;
 
 /** Whether the first row is a header: it differs from columns that are all numeric or all of one length. */
-function hasHeader(text: string, dialect: Dialect): boolean {
-  const rows = readRows(text, dialect);
+function hasHeader(text: string, dialect: CsvDialect): boolean {
+  const rows = readCsvRows(text, dialect);
   const header = rows.next().value;
   if (!header) return false;
   const kinds = new Map<number, Kind | undefined>(header.map((_, column) => [column, undefined]));

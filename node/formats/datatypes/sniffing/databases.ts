@@ -1,23 +1,24 @@
 /** Sniffers for HDF5 and SQLite formats, based on their top-level groups, attributes and tables. */
-import type { DataTree, Sample } from './sample.js';
+import type { FileSample, Hdf5TopLevel } from './sample.js';
 
-export const treeWith =
+export const matchHdf5Children =
   (...children: string[]) =>
-  ({ tree }: Sample): boolean =>
+  ({ tree }: FileSample): boolean =>
     tree !== undefined && children.every((child) => tree.children.includes(child));
 
-export function isLoom(sample: Sample): boolean {
+export function isLoom(sample: FileSample): boolean {
   return (
-    (sample.tree?.attributes.has('LOOM_SPEC_VERSION') ?? false) || treeWith('matrix', 'row_attrs', 'col_attrs')(sample)
+    (sample.tree?.attributes.has('LOOM_SPEC_VERSION') ?? false) ||
+    matchHdf5Children('matrix', 'row_attrs', 'col_attrs')(sample)
   );
 }
 
-export function isBiom2({ tree }: Sample): boolean {
+export function isBiom2({ tree }: FileSample): boolean {
   const fields = ['id', 'format-url', 'type', 'generated-by', 'creation-date', 'nnz', 'shape'];
   return tree !== undefined && fields.every((field) => tree.attributes.has(field));
 }
 
-type Top = Pick<DataTree, 'children' | 'attributes'>;
+type Top = Pick<Hdf5TopLevel, 'children' | 'attributes'>;
 
 function isContactMap(top: Top | undefined): boolean {
   if (top === undefined) return false;
@@ -27,24 +28,24 @@ function isContactMap(top: Top | undefined): boolean {
   return isCooler && ['chroms', 'bins', 'pixels', 'indexes'].every((child) => top.children.includes(child));
 }
 
-export const isCool = ({ tree }: Sample): boolean => isContactMap(tree);
-export const isMultiCool = ({ tree }: Sample): boolean => isContactMap(tree?.groups.get('resolutions'));
+export const isCoolerFile = ({ tree }: FileSample): boolean => isContactMap(tree);
+export const isMultiCoolerFile = ({ tree }: FileSample): boolean => isContactMap(tree?.groups.get('resolutions'));
 
-export function isLearnedModel(sample: Sample): boolean {
+export function isGalaxyMlModel(sample: FileSample): boolean {
   const url = sample.tree?.attributes.get('-URL-');
-  return treeWith('-model_config-')(sample) && url === 'https://github.com/goeckslab/Galaxy-ML';
+  return matchHdf5Children('-model_config-')(sample) && url === 'https://github.com/goeckslab/Galaxy-ML';
 }
 
-export function isHexrdMaterials({ tree }: Sample): boolean {
+export function isHexrdMaterials({ tree }: FileSample): boolean {
   const fields = ['AtomData', 'Atomtypes', 'CrystalSystem', 'LatticeParameters'];
   return [...(tree?.groups.values() ?? [])].some(({ children }) => fields.every((field) => children.includes(field)));
 }
 
-export function isNetcdf4({ tree }: Sample): boolean {
+export function isNetcdf4({ tree }: FileSample): boolean {
   return tree?.attributes.has('_NCProperties') ?? false;
 }
 
-export function isPhotoelectron({ tree }: Sample): boolean {
+export function isNexusXps({ tree }: FileSample): boolean {
   return [...(tree?.groups.values() ?? [])].some(({ attributes, children }) => {
     return (
       attributes.get('NX_class') === 'NXentry' &&
@@ -54,9 +55,9 @@ export function isPhotoelectron({ tree }: Sample): boolean {
   });
 }
 
-export const databaseWith =
+export const matchSqliteTables =
   (...names: string[]) =>
-  ({ tables }: Sample): boolean =>
+  ({ tables }: FileSample): boolean =>
     tables !== undefined && names.every((name) => tables.has(name));
 
 const PEPTIDES = [
@@ -73,12 +74,12 @@ const PEPTIDES = [
 ];
 const FEATURES = ['FEATURE', 'FEATURE_MS1', 'FEATURE_MS2', 'FEATURE_TRANSITION', 'RUN'];
 
-export const isSwathResult = databaseWith(...PEPTIDES, ...FEATURES);
-export const isPeptideQuery = (sample: Sample): boolean =>
-  databaseWith(...PEPTIDES)(sample) && !databaseWith(...FEATURES)(sample);
+export const isSwathResult = matchSqliteTables(...PEPTIDES, ...FEATURES);
+export const isPeptideQuery = (sample: FileSample): boolean =>
+  matchSqliteTables(...PEPTIDES)(sample) && !matchSqliteTables(...FEATURES)(sample);
 
 /** Whether the database is a chromatogram library (elib): a spectral library that also contains peptide scores. */
-export function isChromatogramLibrary(sample: Sample): boolean {
+export function isChromatogramLibrary(sample: FileSample): boolean {
   const scores = [
     'fragmentquants',
     'peptidelocalizations',
@@ -88,7 +89,7 @@ export function isChromatogramLibrary(sample: Sample): boolean {
     'retentiontimes',
   ];
   return (
-    databaseWith('entries', 'metadata', 'peptidetoprotein', ...scores)(sample) &&
+    matchSqliteTables('entries', 'metadata', 'peptidetoprotein', ...scores)(sample) &&
     sample.tables?.get('peptidescores') === true
   );
 }

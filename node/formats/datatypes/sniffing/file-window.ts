@@ -4,7 +4,7 @@
  */
 import type { FileHandle } from 'node:fs/promises';
 
-export interface Window {
+export interface LimitedFileReader {
   /** Reads exactly `length` bytes. Throws at the end of the file or when a limit is exceeded. */
   read(offset: number, length: number): Promise<Buffer>;
 }
@@ -12,7 +12,7 @@ export interface Window {
 const READS_MAX = 2000;
 const BYTES_MAX = 4 * 1024 * 1024;
 
-export function windowOf(handle: Pick<FileHandle, 'read'>): Window {
+export function createLimitedFileReader(handle: Pick<FileHandle, 'read'>): LimitedFileReader {
   let reads = 0;
   let bytes = 0;
   return {
@@ -31,8 +31,8 @@ export function windowOf(handle: Pick<FileHandle, 'read'>): Window {
 }
 
 /** Creates a limited reader over an in-memory buffer. */
-export function windowOver(bytes: Buffer): Window {
-  return windowOf({
+export function createLimitedBufferReader(bytes: Buffer): LimitedFileReader {
+  return createLimitedFileReader({
     async read(buffer: Buffer, offset: number, length: number, position: number) {
       return { buffer, bytesRead: bytes.copy(buffer, offset, position, position + length) };
     },

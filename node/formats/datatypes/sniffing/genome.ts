@@ -1,26 +1,34 @@
 /** Sniffers for genomic coordinate formats: BED, intervals, GFF, tracks and assemblies. */
-import type { Sample } from './sample.js';
-import { isDigits, isNumber, isStrand, isWhole, same, trimEnd, words } from './values.js';
+import type { FileSample } from './sample.js';
+import {
+  areStringListsEqual,
+  isDigits,
+  isIntegerText,
+  isNumber,
+  isStrand,
+  splitOnWhitespace,
+  trimEnd,
+} from './values.js';
 
 const isBlank = (row: readonly string[]) => row.length === 1 && row[0] === '';
 
-export function isVcf(sample: Sample): boolean {
+export function isVcf(sample: FileSample): boolean {
   return sample.startsWith('##fileformat=VCF');
 }
 
 /** The empty BGZF block that ends every bgzip file. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.1.2 */
 const BGZF_EOF = Buffer.from('1f8b08040000000000ff0600424302001b0003000000000000000000', 'hex');
 
-export function isBlockedVcf(sample: Sample): boolean {
+export function isBgzipVcf(sample: FileSample): boolean {
   return isVcf(sample) && sample.tail.subarray(-BGZF_EOF.length).equals(BGZF_EOF);
 }
 
-export function isBed(sample: Sample): boolean {
+export function isBed(sample: FileSample): boolean {
   return areBedRows(sample.rows({ comment: '#' }));
 }
 
 /** Whether the file is BED with `track` or `browser` lines for a genome browser. */
-export function isBedWithTracks(sample: Sample): boolean {
+export function isBedWithTracks(sample: FileSample): boolean {
   const rows = sample.rows({ comment: '#' });
   const isTrack = ([first = '']: readonly string[]) => /^(?:track|browser)\b/.test(first);
   return rows.some(isTrack) && areBedRows(rows.filter((row) => !isTrack(row)));
@@ -32,11 +40,11 @@ function areBedRows(rows: readonly string[][]): boolean {
 }
 
 function isBedRow(row: readonly string[]): boolean {
-  if (row.length < 3 || row.length > 12 || !isWhole(row[1]) || !isWhole(row[2])) return false;
+  if (row.length < 3 || row.length > 12 || !isIntegerText(row[1]) || !isIntegerText(row[2])) return false;
   const score = row[4];
-  if (score !== undefined && !(isWhole(score) && Number(score) >= 0 && Number(score) <= 1000)) return false;
+  if (score !== undefined && !(isIntegerText(score) && Number(score) >= 0 && Number(score) <= 1000)) return false;
   if (row.length > 5 && !isStrand(row[5])) return false;
-  if (![6, 7, 9].every((column) => row.length <= column || isWhole(row[column]))) return false;
+  if (![6, 7, 9].every((column) => row.length <= column || isIntegerText(row[column]))) return false;
   if (row.length < 12) return true;
   return [10, 11].every((column) => listLength(row[column]) === Number(row[9]));
 }
@@ -45,9 +53,9 @@ function listLength(list: string | undefined): number {
   return trimEnd(list ?? '', ',').split(',').length;
 }
 
-export function isInterval(sample: Sample): boolean {
+export function isInterval(sample: FileSample): boolean {
   const rows = sample.rows({ comment: '#' });
-  return rows.length > 0 && rows.every((row) => row.length >= 3 && isWhole(row[1]) && isWhole(row[2]));
+  return rows.length > 0 && rows.every((row) => row.length >= 3 && isIntegerText(row[1]) && isIntegerText(row[2]));
 }
 
 interface Features {
@@ -56,12 +64,12 @@ interface Features {
 }
 
 /** Returns the version from the first `##gff-version` line and the feature rows before it. */
-function features(sample: Sample): Features | undefined {
+function features(sample: FileSample): Features | undefined {
   const all = sample.rows();
   if (all.length < 2) return undefined;
   const rows: string[][] = [];
   for (const row of all) {
-    const [pragma, version = ''] = words(row[0]);
+    const [pragma, version = ''] = splitOnWhitespace(row[0]);
     if (pragma === '##gff-version') return { version, rows };
     if (!isBlank(row) && !row[0]?.startsWith('#')) rows.push(row);
   }
@@ -70,17 +78,17 @@ function features(sample: Sample): Features | undefined {
 
 function isFeature(row: readonly string[]): boolean {
   const [, , , start, end, score, strand, frame = ''] = row;
-  if (row.length !== 9 || !isWhole(start) || !isWhole(end)) return false;
+  if (row.length !== 9 || !isIntegerText(start) || !isIntegerText(end)) return false;
   return (score === '.' || isNumber(score)) && isStrand(strand) && /^[.012]$/.test(frame);
 }
 
-export function isGff(sample: Sample): boolean {
+export function isGff(sample: FileSample): boolean {
   const found = features(sample);
   if (!found?.rows.every(isFeature)) return false;
   return found.version === undefined ? found.rows.length > 0 : found.version.startsWith('2');
 }
 
-export function isGff3(sample: Sample): boolean {
+export function isGff3(sample: FileSample): boolean {
   const found = features(sample);
   if (!found?.rows.every(isFeature3)) return false;
   return found.version === undefined ? found.rows.length > 0 : found.version.startsWith('3');
@@ -88,32 +96,32 @@ export function isGff3(sample: Sample): boolean {
 
 function isFeature3(row: readonly string[]): boolean {
   const [, , , start, end, score, strand = '', phase = '', attributes = ''] = row;
-  const isPlace = (place: string | undefined) => place === '.' || isWhole(place);
+  const isPlace = (place: string | undefined) => place === '.' || isIntegerText(place);
   if (row.length !== 9 || !isPlace(start) || !isPlace(end) || !(score === '.' || isNumber(score))) return false;
   if (!/^[+\-.?]$/.test(strand) || !/^[.012]$/.test(phase)) return false;
   return attributes.split(';').every((one) => one.trim() === '' || one.split('=').length === 2);
 }
 
-export function isGtf(sample: Sample): boolean {
+export function isGtf(sample: FileSample): boolean {
   const all = sample.rows();
   if (all.length < 2) return false;
-  const versions = all.map(([first]) => words(first)).filter(([pragma]) => pragma === '##gff-version');
+  const versions = all.map(([first]) => splitOnWhitespace(first)).filter(([pragma]) => pragma === '##gff-version');
   if (!versions.every(([, version]) => version?.startsWith('2'))) return false;
   const rows = all.filter((row) => !isBlank(row) && !row[0]?.startsWith('#'));
   return rows.length > 0 && rows.every((row) => isFeature(row) && /(?:^|;)\s*gene_id[\s=]/.test(row[8] ?? ''));
 }
 
-export function isWiggle(sample: Sample): boolean {
+export function isWiggle(sample: FileSample): boolean {
   return sample.rows().some(([line = '', ...more]) => {
-    const [first, second = ''] = words([line, ...more].join('\t'));
+    const [first, second = ''] = splitOnWhitespace([line, ...more].join('\t'));
     return first === 'track' && second.startsWith('type=wiggle');
   });
 }
 
 /** Whether the file is wiggle without a track line, as many programs write it. */
-export function isBareWiggle(sample: Sample): boolean {
+export function isWiggleWithoutTrackLine(sample: FileSample): boolean {
   const [first, second] = sample.first(2, (line) => !line.startsWith('#') && line.trim() !== '');
-  return /^(?:fixedStep|variableStep)\s+chrom=\S/.test(first ?? '') && words(second).length > 0;
+  return /^(?:fixedStep|variableStep)\s+chrom=\S/.test(first ?? '') && splitOnWhitespace(second).length > 0;
 }
 
 const areIntervals = (lines: readonly string[], pattern: RegExp) =>
@@ -124,29 +132,29 @@ const areIntervals = (lines: readonly string[], pattern: RegExp) =>
   });
 
 /** Whether the file looks like BED but is separated by spaces. */
-export function isSpacedIntervals(sample: Sample): boolean {
+export function isSpacedIntervals(sample: FileSample): boolean {
   const lines = sample.filledLines(60).filter((line) => !/^(?:#|track\b|browser\b)/.test(line));
   return areIntervals(lines, /^\S+ +(\d+) +(\d+)(?: |$)/);
 }
 
-export function isTitledIntervals(sample: Sample): boolean {
+export function isTitledIntervals(sample: FileSample): boolean {
   const [title = '\t', ...lines] = sample.filledLines(60);
   return !title.includes('\t') && areIntervals(lines, /^[^\t]+\t(\d+)\t(\d+)(?:\t|$)/);
 }
 
-export function isCustomTrack(sample: Sample): boolean {
-  const [first = [], ...rows] = sample.wholeLines.slice(0, 60).map(words);
+export function isCustomTrack(sample: FileSample): boolean {
+  const [first = [], ...rows] = sample.wholeLines.slice(0, 60).map(splitOnWhitespace);
   if (!first[0]?.startsWith('track')) return false;
   if (!['color', 'visibility'].every((setting) => first.some((word) => word.startsWith(setting)))) return false;
   const data = rows.filter(([word]) => word === undefined || !word.startsWith('#'));
-  return data.length > 0 && data.every((row) => row.length >= 3 && isWhole(row[1]) && isWhole(row[2]));
+  return data.length > 0 && data.every((row) => row.length >= 3 && isIntegerText(row[1]) && isIntegerText(row[2]));
 }
 
 /** Whether the file is ScIdx: read counts by strand, in 1-based coordinates. */
-export function isScidx(sample: Sample): boolean {
+export function isScidx(sample: FileSample): boolean {
   const [first, names, data] = sample.rows({ most: 3 });
   if (!first?.[0]?.startsWith('#') || !names) return false;
-  if (!same(names, ['chrom', 'index', 'forward', 'reverse', 'value'])) return false;
+  if (!areStringListsEqual(names, ['chrom', 'index', 'forward', 'reverse', 'value'])) return false;
   if (data === undefined) return true;
   return data.length === 5 && isDigits(data[1]) && Number(data[2]) + Number(data[3]) === Number(data[4]);
 }
@@ -156,7 +164,7 @@ const EVIDENCE =
   /^(?:na|paired-ends|align_genus|align_xgenus|align_trnscript|within_clone|clone_contig|map|strobe|unspecified)$/;
 
 /** Whether the file is an AGP (golden path) description of an assembly. */
-export function isGoldenPath(sample: Sample): boolean {
+export function isAgpAssembly(sample: FileSample): boolean {
   const rows = sample.rows({ comment: '#' });
   return rows.length > 0 && rows.every(isAssemblyRow);
 }

@@ -1,11 +1,11 @@
 /** Sniffers for solids, meshes and grids, which have a text header followed by text or binary data. */
-import type { Sample } from './sample.js';
-import { isNumber, words } from './values.js';
+import type { FileSample } from './sample.js';
+import { isNumber, splitOnWhitespace } from './values.js';
 
 const HEADER_LINES_MAX = 500;
 
 /** Returns the header lines of a file whose body may be binary. */
-function headOf(sample: Sample): string[] {
+function headOf(sample: FileSample): string[] {
   return sample.bytes
     .subarray(0, 100_000)
     .toString('latin1')
@@ -15,7 +15,7 @@ function headOf(sample: Sample): string[] {
 
 export const isPly =
   (encoding: 'ascii' | 'binary') =>
-  (sample: Sample): boolean => {
+  (sample: FileSample): boolean => {
     const [first, format = '', ...more] = sample.has(0, 'ply') ? headOf(sample) : [];
     const end = more.indexOf('end_header');
     if (first !== 'ply' || !format.includes(encoding) || end < 0) return false;
@@ -26,25 +26,25 @@ const KINDS = /STRUCTURED_GRID|POLYDATA|STRUCTURED_POINTS|RECTILINEAR_GRID/;
 
 export const isVtk =
   (encoding: 'ASCII' | 'BINARY') =>
-  (sample: Sample): boolean => {
+  (sample: FileSample): boolean => {
     if (!sample.bytes.subarray(0, 256).includes('vtk')) return false;
     const [first = '', , format = '', fourth = '', fifth = ''] = headOf(sample);
     return first.includes('vtk') && format.includes(encoding) && KINDS.test(fourth || fifth);
   };
 
-export const isTess = (sample: Sample): boolean => sample.has(0, '***tess');
-export const isTesr = (sample: Sample): boolean => sample.has(0, '***tesr');
-export const isGmsh = (sample: Sample): boolean => sample.has(0, '$MeshFormat');
-export const isGocad = (sample: Sample): boolean => sample.has(0, 'GOCAD SGrid');
+export const isNeperTessellation = (sample: FileSample): boolean => sample.has(0, '***tess');
+export const isNeperRasterTessellation = (sample: FileSample): boolean => sample.has(0, '***tesr');
+export const isGmsh = (sample: FileSample): boolean => sample.has(0, '$MeshFormat');
+export const isGocad = (sample: FileSample): boolean => sample.has(0, 'GOCAD SGrid');
 
-export function isFeflow(sample: Sample): boolean {
+export function isFeflow(sample: FileSample): boolean {
   return /^PROBLEM:/.test(sample.lines[0] ?? '') && sample.lines.slice(0, 10).some((line) => line.startsWith('CLASS'));
 }
 
 /** Whether the file is an ESRI ASCII raster, whose header gives its size and position. */
-export function isAsciiRaster(sample: Sample): boolean {
+export function isAsciiRaster(sample: FileSample): boolean {
   if (!/^\s*ncols\s/i.test(sample.lines[0] ?? '')) return false;
-  const rows = sample.lines.slice(0, 5).map(words);
+  const rows = sample.lines.slice(0, 5).map(splitOnWhitespace);
   const names = rows.map(([name = '']) => name.toLowerCase());
   const corners = /^ncols nrows xll(?:corner|center) yll(?:corner|center) cellsize$/;
   return corners.test(names.join(' ')) && rows.every((row) => row.length === 2 && isNumber(row[1]));

@@ -3,10 +3,10 @@
  * https://support.hdfgroup.org/documentation/hdf5/latest/_f_m_t3.html
  * The WebAssembly HDF5 library is not used: it is 15 MB and cannot be interrupted on a cyclic file.
  */
-import type { Window } from './file-window.js';
-import type { DataTree } from './sample.js';
+import type { LimitedFileReader } from './file-window.js';
+import type { Hdf5TopLevel } from './sample.js';
 
-type Top = Pick<DataTree, 'children' | 'attributes'>;
+type Top = Pick<Hdf5TopLevel, 'children' | 'attributes'>;
 
 interface Links {
   attributes: Map<string, string>;
@@ -18,7 +18,7 @@ const GROUPS_MAX = 40;
 const NODES_MAX = 200;
 const UNDEFINED_ADDRESS = 0xffffffffffffffffn;
 
-export async function hdf5Tree(file: Window): Promise<DataTree> {
+export async function readHdf5Tree(file: LimitedFileReader): Promise<Hdf5TopLevel> {
   const start = await file.read(0, 96);
   const version = start[8] ?? 0;
   if (start[version < 2 ? 13 : 9] !== 8) throw new Error('only 8-byte HDF5 addresses are supported');
@@ -45,7 +45,7 @@ function address(bytes: Buffer, at: number): number {
   return value === UNDEFINED_ADDRESS ? -1 : Number(value);
 }
 
-async function object(file: Window, at: number): Promise<Links> {
+async function object(file: LimitedFileReader, at: number): Promise<Links> {
   const found: Links = { attributes: new Map(), links: new Map() };
   const head = await file.read(at, 16);
   const isNew = head.subarray(0, 4).toString('latin1') === 'OHDR';
@@ -77,7 +77,7 @@ async function object(file: Window, at: number): Promise<Links> {
   return found;
 }
 
-async function message(file: Window, type: number, body: Buffer, found: Links): Promise<void> {
+async function message(file: LimitedFileReader, type: number, body: Buffer, found: Links): Promise<void> {
   if (type === 0x0c) await attribute(file, body, found.attributes);
   if (type === 0x06) link(body, 0, found.links);
   if (type === 0x11) await symbols(file, address(body, 0), address(body, 8), found.links);
@@ -107,7 +107,7 @@ function link(bytes: Buffer, start: number, links: Map<string, number>): number 
 }
 
 /** Reads the links of a large group, which are stored consecutively in the first block of a fractal heap. */
-async function denseLinks(file: Window, heap: number, links: Map<string, number>): Promise<void> {
+async function denseLinks(file: LimitedFileReader, heap: number, links: Map<string, number>): Promise<void> {
   const header = await file.read(heap, 144);
   const isDirect = header.readUInt16LE(142) === 0 || header.readUInt16LE(140) === 0;
   const size = Number(header.readBigUInt64LE(112));
@@ -119,7 +119,7 @@ async function denseLinks(file: Window, heap: number, links: Map<string, number>
   while (at !== undefined && at < block.length) at = link(block, at, links);
 }
 
-async function symbols(file: Window, tree: number, heap: number, links: Map<string, number>): Promise<void> {
+async function symbols(file: LimitedFileReader, tree: number, heap: number, links: Map<string, number>): Promise<void> {
   const names = await file.read(heap, 32);
   const text = await file.read(address(names, 24), Number(names.readBigUInt64LE(8)));
   const todo = [tree];
@@ -140,7 +140,7 @@ async function symbols(file: Window, tree: number, heap: number, links: Map<stri
   }
 }
 
-async function attribute(file: Window, body: Buffer, attributes: Map<string, string>): Promise<void> {
+async function attribute(file: LimitedFileReader, body: Buffer, attributes: Map<string, string>): Promise<void> {
   const version = body[0];
   const [nameSize, typeSize, spaceSize] = [body.readUInt16LE(2), body.readUInt16LE(4), body.readUInt16LE(6)];
   const padded = (size: number) => (version === 1 ? Math.ceil(size / 8) * 8 : size);
@@ -151,7 +151,7 @@ async function attribute(file: Window, body: Buffer, attributes: Map<string, str
   attributes.set(name, (await textOf(file, type, value).catch(() => undefined)) ?? '');
 }
 
-async function textOf(file: Window, type: Buffer, value: Buffer): Promise<string | undefined> {
+async function textOf(file: LimitedFileReader, type: Buffer, value: Buffer): Promise<string | undefined> {
   const kind = (type[0] ?? 0) & 15;
   if (kind === 3) return value.toString('utf8', 0, type.readUInt32LE(4)).replace(/\0.*$/s, '');
   if (kind !== 9) return undefined;

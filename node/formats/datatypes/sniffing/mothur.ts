@@ -1,35 +1,35 @@
 /** Sniffers for the table formats of mothur, which analyses microbial communities. */
-import type { Sample } from './sample.js';
-import { isNumber, isWhole } from './values.js';
+import type { FileSample } from './sample.js';
+import { isIntegerText, isNumber } from './values.js';
 
-function rowsOf(sample: Sample, most?: number): string[][] {
+function rowsOf(sample: FileSample, most?: number): string[][] {
   return sample.rows(most === undefined ? {} : { most }).filter(([first]) => !first?.startsWith('@'));
 }
 
 /** Whether the field at `column` equals the number of fields after it. */
 const isCounted = (row: readonly string[], column: number) =>
-  isWhole(row[column]) && Number(row[column]) === row.length - column - 1;
+  isIntegerText(row[column]) && Number(row[column]) === row.length - column - 1;
 
-export function isSabund(sample: Sample): boolean {
+export function isMothurSabund(sample: FileSample): boolean {
   const rows = rowsOf(sample);
-  return rows.length > 0 && rows.every((row) => isCounted(row, 1) && row.slice(2).every(isWhole));
+  return rows.length > 0 && rows.every((row) => isCounted(row, 1) && row.slice(2).every(isIntegerText));
 }
 
-export function isOtu(sample: Sample): boolean {
+export function isOtu(sample: FileSample): boolean {
   const [first = [], ...rows] = rowsOf(sample);
   return first.length >= 2 && rows.length >= 2 && rows.every((row) => isCounted(row, 1));
 }
 
-export function isShared(sample: Sample): boolean {
+export function isMothurShared(sample: FileSample): boolean {
   const rows = rowsOf(sample);
   const data = rows[0]?.[0] === 'label' && rows[0].length >= 3 ? rows.slice(1) : rows;
   return rows.length > 1 && data.every((row) => isCounted(row, 2) && row.slice(3).every(isNumber));
 }
 
 /** Whether the file is a secondary structure map, in which each line holds the number of its paired line. */
-export function isStructureMap(sample: Sample): boolean {
+export function isStructureMap(sample: FileSample): boolean {
   const rows = sample.rows();
-  if (rows.length < 3 || !rows.every((row) => row.length === 1 && isWhole(row[0]))) return false;
+  if (rows.length < 3 || !rows.every((row) => row.length === 1 && isIntegerText(row[0]))) return false;
   const partners = new Map<number, number>();
   return rows.every((row, index) => {
     const [line, pointer] = [index + 1, Number(row[0])];
@@ -39,51 +39,51 @@ export function isStructureMap(sample: Sample): boolean {
   });
 }
 
-function isMatrix(sample: Sample, widthOf: (line: number, sequences: number) => number): boolean {
+function isMatrix(sample: FileSample, widthOf: (line: number, sequences: number) => number): boolean {
   const [head = [], ...rows] = rowsOf(sample, 300);
   const sequences = Number(head.join(''));
-  if (head.length > 2 || !isWhole(head.join('')) || sequences <= 0) return false;
+  if (head.length > 2 || !isIntegerText(head.join('')) || sequences <= 0) return false;
   const fits = rows.every((row, index) => row.length === widthOf(index + 1, sequences) && row.slice(2).every(isNumber));
   return fits && rows.length === sequences;
 }
 
-export const isLowerMatrix = (sample: Sample): boolean => isMatrix(sample, (line) => line);
-export const isSquareMatrix = (sample: Sample): boolean => isMatrix(sample, (_, sequences) => sequences + 1);
+export const isLowerTriangleMatrix = (sample: FileSample): boolean => isMatrix(sample, (line) => line);
+export const isSquareMatrix = (sample: FileSample): boolean => isMatrix(sample, (_, sequences) => sequences + 1);
 
-export function isPairMatrix(sample: Sample): boolean {
+export function isPairwiseDistanceMatrix(sample: FileSample): boolean {
   const rows = rowsOf(sample);
   if (rows.length < 3 || !rows.every((row) => row.length === 3 && isNumber(row[2]))) return false;
   const hasNames = [0, 1].every((column) => rows.some((row) => !isNumber(row[column])));
-  return hasNames && rows.some((row) => !isWhole(row[2]));
+  return hasNames && rows.some((row) => !isIntegerText(row[2]));
 }
 
-export function isOligos(sample: Sample): boolean {
+export function isOligos(sample: FileSample): boolean {
   const rows = rowsOf(sample).filter(([first]) => !first?.startsWith('#'));
   const isPrimer = (row: readonly string[]) => row.length === 2 && /^(?:forward|reverse)$/.test(row[0] ?? '');
   return rows.length > 0 && rows.every((row) => isPrimer(row) || (row.length === 3 && row[0] === 'barcode'));
 }
 
-export function isQuantiles(sample: Sample): boolean {
+export function isMothurQuantiles(sample: FileSample): boolean {
   const rows = rowsOf(sample).filter(([first]) => !first?.startsWith('#'));
-  return rows.length > 0 && rows.every((row) => row.length === 7 && isWhole(row[0]) && row.every(isNumber));
+  return rows.length > 0 && rows.every((row) => row.length === 7 && isIntegerText(row[0]) && row.every(isNumber));
 }
 
-export function isFrequency(sample: Sample): boolean {
+export function isMothurFrequency(sample: FileSample): boolean {
   const [version = [], ...rows] = rowsOf(sample);
   if (version.length !== 1 || !version[0]?.startsWith('#') || rows.length === 0) return false;
-  return rows.every((row) => row.length === 2 && isWhole(row[0]) && isNumber(row[1]) && row[1].includes('.'));
+  return rows.every((row) => row.length === 2 && isIntegerText(row[0]) && isNumber(row[1]) && row[1].includes('.'));
 }
 
 /** Whether the file is a lane mask: one long line of zeros and ones. */
-export function isLaneMask(sample: Sample): boolean {
+export function isLaneMask(sample: FileSample): boolean {
   const [mask = ''] = sample.wholeLines;
   return sample.wholeLines.length === 1 && mask.length >= 1000 && /^[01]+$/.test(mask);
 }
 
-export function isTaxonomy(sample: Sample): boolean {
+export function isTaxonomy(sample: FileSample): boolean {
   const rows = rowsOf(sample, 300).filter(([first]) => !first?.startsWith('#'));
   const fits = rows.every(
-    (row) => (row.length === 2 || (row.length === 3 && isWhole(row[2]))) && areTaxa(row[1] ?? ''),
+    (row) => (row.length === 2 || (row.length === 3 && isIntegerText(row[2]))) && areTaxa(row[1] ?? ''),
   );
   return fits && rows.some((row) => row[1]?.includes(';'));
 }
@@ -93,10 +93,10 @@ function areTaxa(text: string): boolean {
   return taxa.every((taxon) => taxon !== '' && !/[ \t\f\v]/.test(taxon));
 }
 
-export function isAxes(sample: Sample): boolean {
+export function isMothurAxes(sample: FileSample): boolean {
   const [, first, ...rows] = sample.rows();
   if (!first || first.length < 2) return false;
   const isPart = (field: string) => isNumber(field) && Math.abs(Number(field)) <= 1;
   const fits = rows.every((row) => row.length === first.length && row.slice(1).every(isPart));
-  return fits && rows.some((row) => row.slice(1).some((field) => !isWhole(field)));
+  return fits && rows.some((row) => row.slice(1).some((field) => !isIntegerText(field)));
 }

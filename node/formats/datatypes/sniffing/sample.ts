@@ -2,29 +2,29 @@
  * The view of a file that sniffers get: its decompressed start, as bytes and as text. No I/O: the file's last bytes,
  * archive members and database tables are read in advance, within limits.
  */
-import { decodeText, textForm } from '../text-encoding.js';
-import { type Dialect, guessDialect } from './csv.js';
+import { decodeText, detectTextEncoding } from '../text-encoding.js';
+import { type CsvDialect, guessDialect } from './csv.js';
 
-export type Packing = 'gzip' | 'bzip2' | 'xz' | 'zip';
+export type SampleCompression = 'gzip' | 'bzip2' | 'xz' | 'zip';
 
-export interface SampleParts {
+export interface FileSampleParts {
   /** The start of the file, decompressed. */
   bytes: Buffer;
   /** Whether the file continues after `bytes`. */
   truncated: boolean;
-  packing?: Packing | undefined;
+  packing?: SampleCompression | undefined;
   /** The file's size on disk. */
   size: number;
   /** The file's last bytes, not decompressed. */
   tail?: Buffer;
   /** Names of the members of a tar or zip archive, as far as they were read. */
-  members?: readonly Member[];
+  members?: readonly SampledArchiveMember[];
   /** The top-level structure of an HDF5 file. `tables` is the equivalent for SQLite. */
-  tree?: DataTree | undefined;
+  tree?: Hdf5TopLevel | undefined;
   tables?: ReadonlyMap<string, boolean> | undefined;
 }
 
-export interface Member {
+export interface SampledArchiveMember {
   name: string;
   size: number;
   isFile: boolean;
@@ -33,28 +33,28 @@ export interface Member {
 }
 
 /** The top of an HDF5 file: names in its root, and the root's attributes as text. */
-export interface DataTree {
+export interface Hdf5TopLevel {
   children: readonly string[];
   attributes: ReadonlyMap<string, string>;
   /** The children and attributes of each top-level group. */
-  groups: ReadonlyMap<string, Pick<DataTree, 'children' | 'attributes'>>;
+  groups: ReadonlyMap<string, Pick<Hdf5TopLevel, 'children' | 'attributes'>>;
 }
 
 /** Default number of rows that a sniffer examines. */
-export const ROWS_MAX = 60;
+export const SNIFFED_ROWS_MAX = 60;
 
-export class Sample {
+export class FileSample {
   readonly bytes: Buffer;
   readonly truncated: boolean;
-  readonly packing: Packing | undefined;
+  readonly packing: SampleCompression | undefined;
   readonly size: number;
   readonly tail: Buffer;
-  readonly members: readonly Member[];
-  readonly tree: DataTree | undefined;
+  readonly members: readonly SampledArchiveMember[];
+  readonly tree: Hdf5TopLevel | undefined;
   readonly tables: ReadonlyMap<string, boolean> | undefined;
   private readonly parts = new Map<string, unknown>();
 
-  constructor(parts: SampleParts) {
+  constructor(parts: FileSampleParts) {
     this.bytes = parts.bytes;
     this.truncated = parts.truncated;
     this.packing = parts.packing;
@@ -92,7 +92,7 @@ export class Sample {
 
   /** Returns the first complete non-comment lines, split into fields. */
   rows(options: { comment?: string; separator?: string; most?: number } = {}): string[][] {
-    const { comment, separator = '\t', most = ROWS_MAX } = options;
+    const { comment, separator = '\t', most = SNIFFED_ROWS_MAX } = options;
     const rows: string[][] = [];
     for (const line of this.wholeLines) {
       if (rows.length === most) break;
@@ -143,7 +143,7 @@ export class Sample {
   }
 
   /** The detected CSV delimiter and quote character, if any. */
-  get dialect(): Dialect | undefined {
+  get dialect(): CsvDialect | undefined {
     return this.once('dialect', () => guessDialect(this.text));
   }
 
@@ -173,7 +173,7 @@ const TEXT_CONTROLS = new Set([7, 8, 9, 10, 12, 13, 27]);
 
 function isBinary(bytes: Buffer): boolean {
   // NUL bytes mean binary, except in UTF-16 or UTF-32 text, which uploads convert to UTF-8.
-  if (bytes.includes(0)) return textForm(bytes) === undefined;
+  if (bytes.includes(0)) return detectTextEncoding(bytes) === undefined;
   if (bytes.subarray(0, 5).toString('latin1') === '%PDF-') return true;
   // `isUtf8` tolerates a sample that ends in the middle of a character.
   if (isUtf8(bytes)) return false;

@@ -2,35 +2,38 @@
  * This folder contains the rules that detect datatypes from content. This file applies them in order and returns the
  * first match. No I/O.
  */
-import { type Content, ORDER, type Rule } from './order.js';
-import { OURS } from './ours.js';
-import { Sample } from './sample.js';
+import { GALAXY_SNIFF_ORDER, type SniffContentKind, type SniffRule } from './order.js';
+import { SNIFF_OVERRIDES } from './overrides.js';
+import { FileSample } from './sample.js';
 import { isTabular } from './tables.js';
 
-const RULES: readonly Rule[] = [
-  ...ORDER.flatMap((rule) => [...OURS.filter(({ ahead }) => ahead === rule[0]).map((own) => own.rule), rule]),
-  ...OURS.filter(({ ahead }) => ahead === undefined).map(({ rule }) => rule),
+const RULES: readonly SniffRule[] = [
+  ...GALAXY_SNIFF_ORDER.flatMap((rule) => [
+    ...SNIFF_OVERRIDES.filter(({ ahead }) => ahead === rule[0]).map((own) => own.rule),
+    rule,
+  ]),
+  ...SNIFF_OVERRIDES.filter(({ ahead }) => ahead === undefined).map(({ rule }) => rule),
 ];
 
 /**
  * Detects the datatype of uncompressed content. If it is only `txt`, retries without the separator-only lines that
  * spreadsheets and editors leave behind.
  */
-export function sniffSample(sample: Sample): string {
+export function sniffSample(sample: FileSample): string {
   const found = firstMatch(sample);
   const filled = found === 'txt' ? dropSeparatorLines(sample) : undefined;
   return filled === undefined ? found : firstMatch(filled);
 }
 
 /** Removes lines that contain only separators or whitespace. Undefined if there are none, or nothing else. */
-function dropSeparatorLines({ lines, text, truncated, size }: Sample): Sample | undefined {
+function dropSeparatorLines({ lines, text, truncated, size }: FileSample): FileSample | undefined {
   const filled = lines.filter((line) => !/^[ \t,;]+$/.test(line));
   if (filled.length === lines.length || filled.length === 0) return undefined;
   const end = /[\r\n]$/.test(text.slice(-1)) ? '\n' : '';
-  return new Sample({ bytes: Buffer.from(filled.join('\n') + end), truncated, size });
+  return new FileSample({ bytes: Buffer.from(filled.join('\n') + end), truncated, size });
 }
 
-function firstMatch(sample: Sample): string {
+function firstMatch(sample: FileSample): string {
   if (sample.bytes.length === 0) return 'txt';
   const found = RULES.find(([, content, test]) => appliesTo(content, sample) && test(sample))?.[0];
   // Prefer `tabular` to `tsv`, which is only used if quoted tabs make the line widths differ.
@@ -40,12 +43,12 @@ function firstMatch(sample: Sample): string {
   return found ?? 'txt';
 }
 
-function appliesTo(content: Content, { isBinary }: Sample): boolean {
+function appliesTo(content: SniffContentKind, { isBinary }: FileSample): boolean {
   return content === 'any' || content === 'archive' || content === (isBinary ? 'binary' : 'text');
 }
 
 /** Detects the datatype of a file that stays compressed. Undefined if Galaxy would decompress it. */
-export function sniffPacked(sample: Sample): string | undefined {
+export function sniffCompressed(sample: FileSample): string | undefined {
   const suffix = sample.packing === 'gzip' ? 'gz' : sample.packing === 'bzip2' ? 'bz2' : undefined;
   for (const [extension, content, test, packings = ''] of RULES) {
     const isKept = content === 'packed' || content === 'archive';
@@ -63,6 +66,6 @@ const COMPRESSED_TYPES = new Set(
 );
 
 /** Whether an upload of this datatype stays compressed, as in Galaxy. */
-export function staysPacked(extension: string): boolean {
+export function isKeptCompressed(extension: string): boolean {
   return COMPRESSED_TYPES.has(extension);
 }

@@ -2,13 +2,13 @@
  * Reads the table names of an SQLite database, and whether each has rows, directly from its schema pages to avoid a
  * dependency on SQLite. https://www.sqlite.org/fileformat2.html
  */
-import type { Window } from './file-window.js';
+import type { LimitedFileReader } from './file-window.js';
 
 const PAGES_MAX = 500;
 const LEAF = 13;
 const INTERIOR = 5;
 
-export async function sqliteTables(file: Window): Promise<Map<string, boolean>> {
+export async function sqliteTables(file: LimitedFileReader): Promise<Map<string, boolean>> {
   const header = await file.read(0, 100);
   const raw = header.readUInt16BE(16);
   const pageSize = raw === 1 ? 65_536 : raw;

@@ -1,21 +1,21 @@
 /** Sniffers for tables with a recognisable header, and for generic tables. */
-import { looksLikeTable, readRows } from './csv.js';
-import type { Sample } from './sample.js';
-import { firstWord, isNumber, isWhole, words } from './values.js';
+import { looksLikeTable, readCsvRows } from './csv.js';
+import type { FileSample } from './sample.js';
+import { firstWord, isIntegerText, isNumber, splitOnWhitespace } from './values.js';
 
-export function isCsv(sample: Sample): boolean {
+export function isCsv(sample: FileSample): boolean {
   return looksLikeTable(sample, ',');
 }
 
-export function isTsv(sample: Sample): boolean {
+export function isTsv(sample: FileSample): boolean {
   return looksLikeTable(sample, '\t');
 }
 
 /** Whether the file is CSV with rows of equal width and a named, mostly numeric column. */
-export function isCsvOfNumbers(sample: Sample): boolean {
+export function isCsvOfNumbers(sample: FileSample): boolean {
   if (sample.lines[0]?.includes('\t')) return false;
   const rows: string[][] = [];
-  for (const row of readRows(sample.text, { delimiter: ',', quote: '"' })) {
+  for (const row of readCsvRows(sample.text, { delimiter: ',', quote: '"' })) {
     if (row.length > 0) rows.push(row);
     if (rows.length === NUMBERED_ROWS_MAX) break;
   }
@@ -33,7 +33,7 @@ export function isCsvOfNumbers(sample: Sample): boolean {
 const NUMBERED_ROWS_MAX = 1000;
 
 /** Whether the file has one number per line, with an optional heading. */
-export function isNumberList(sample: Sample): boolean {
+export function isNumberList(sample: FileSample): boolean {
   const lines = sample.wholeLines.map((line) => line.trim()).filter((line) => line !== '');
   const [first = '', ...rest] = lines;
   const isList = rest.length > 0 && /^[^\t>@]{1,80}$/.test(first) && rest.every((line) => isNumber(line));
@@ -48,7 +48,7 @@ function arePartners(lines: readonly string[]): boolean {
 }
 
 /** Whether all lines have the same number of tabs, ignoring the first, which may be a title. */
-export function isTabular(sample: Sample): boolean {
+export function isTabular(sample: FileSample): boolean {
   const widths = sample
     .rows({ comment: '#' })
     .slice(1)
@@ -58,100 +58,104 @@ export function isTabular(sample: Sample): boolean {
   return first >= 2 && widths.every((width) => width === first);
 }
 
-export function isMatrixMarket(sample: Sample): boolean {
+export function isMatrixMarket(sample: FileSample): boolean {
   return sample.startsWith('%%MatrixMarket matrix coordinate');
 }
 
 /** Whether the file is a CMAP optical genome map. */
-export function isCmap(sample: Sample): boolean {
+export function isCmap(sample: FileSample): boolean {
   if (!sample.mentions('# CMAP File Version:')) return false;
   const version = sample.lines.findIndex((line) => line.startsWith('# CMAP File Version:'));
   return version >= 0 && sample.lines.slice(0, version).every((line) => line.startsWith('#'));
 }
 
 /** Whether the file is a connectivity table, which lists RNA bases and their pairing partners. */
-export function isConnectivityTable(sample: Sample): boolean {
+export function isConnectivityTable(sample: FileSample): boolean {
   const [head = ''] = sample.filledLines(1);
   if (!/^\d+[\t ]/.test(head) || !/(?:ENERGY|energy|dG)[ \t][^=]*=/.test(head.slice(0, 1000))) return false;
   const length = Number(firstWord(head));
   const bases = sample.filledLines(length + 1).slice(1);
   if (length === 0 || bases.length < length) return false;
   return bases.every((line, index) => {
-    const [number, base = '', ...more] = words(line);
+    const [number, base = '', ...more] = splitOnWhitespace(line);
     return Number(number) === index + 1 && /^[ACGTURYKMSWBDHVN]+$/i.test(base) && more.length >= 4;
   });
 }
 
 /** Whether the file lists the significant components of a synonymous substitution (Ks) distribution. */
-export function isKsComponents(sample: Sample): boolean {
+export function isKsComponents(sample: FileSample): boolean {
   return sample.lines[0] === 'species\tn\tnumber_comp\tlnL\tAIC\tBIC\tmean\tvariance\tporportion';
 }
 
 /** Whether the file contains codon preference matrices for ESTScan. */
-export function isCodonMatrices(sample: Sample): boolean {
+export function isCodonMatrices(sample: FileSample): boolean {
   if (!sample.startsWith('FORMAT')) return false;
   const lines = sample.lines.slice(0, 10_000);
-  const isRow = (line: string) => !line.includes('\t') && words(line).length === 4 && words(line).every(isWhole);
+  const isRow = (line: string) =>
+    !line.includes('\t') && splitOnWhitespace(line).length === 4 && splitOnWhitespace(line).every(isIntegerText);
   return lines.length > 2 && lines.every((line) => line.startsWith('FORMAT') || isRow(line));
 }
 
-export function isCytoSummary(sample: Sample): boolean {
+export function isCytoSummary(sample: FileSample): boolean {
   return sample.startsWith('study_id\tantibodies\tfilenames');
 }
 
-export function isCytoStatistics(sample: Sample): boolean {
+export function isCytoStatistics(sample: FileSample): boolean {
   const [head = ''] = sample.lines;
   return head.startsWith('fcs_files\tcluster_id\tlabel\tfcs_names') && head.trim().split('\t').at(-1) === 'fraction';
 }
 
-export function isQiime2Metadata(sample: Sample): boolean {
+export function isQiime2Metadata(sample: FileSample): boolean {
   return sample.wholeLines.slice(0, 2).some((line) => line.startsWith('#q2:types'));
 }
 
 /** Whether the file is in Genome Graphs format: a header, then genomic markers with numeric values. */
-export function isGenomeGraph(sample: Sample): boolean {
-  const rows = sample.lines.slice(1, 4).map(words);
+export function isGenomeGraph(sample: FileSample): boolean {
+  const rows = sample.lines.slice(1, 4).map(splitOnWhitespace);
   const isMarker = (name = '') => /^(?:chr|RH|rs|SNP_|CN|A_)/.test(name);
   return (
     rows.length > 0 && rows.every(([name, ...values]) => values.length > 0 && isMarker(name) && values.every(isNumber))
   );
 }
 
-export function isGenotypeMatrix(sample: Sample): boolean {
+export function isGenotypeMatrix(sample: FileSample): boolean {
   if (!sample.startsWith('Name\t')) return false;
   const [head = '', ...rows] = sample.lines.slice(0, 12);
   const [, ...ids] = head.split('\t');
-  if (!ids.every((id) => isWhole(id) && Number(id) > 0)) return false;
+  if (!ids.every((id) => isIntegerText(id) && Number(id) > 0)) return false;
   const width = rows[0]?.split('\t').length;
   const isGenotype = (text: string) => /^(?:\d{2}|[A-Z]{2}|\?\?)$/.test(text);
   return rows.every((row) => {
-    const [name = '', ...genotypes] = words(row);
+    const [name = '', ...genotypes] = splitOnWhitespace(row);
     if (row.split('\t').length !== width || genotypes.length === 0) return false;
     return /^[a-zA-Z0-9]+$/.test(name) && genotypes.every(isGenotype);
   });
 }
 
-export function isMarkerMap(sample: Sample): boolean {
+export function isMarkerMap(sample: FileSample): boolean {
   if (firstWord(sample.lines[0]) !== '#Chr') return false;
-  const [head, ...rows] = sample.lines.slice(0, 12).map(words);
+  const [head, ...rows] = sample.lines.slice(0, 12).map(splitOnWhitespace);
   if (head?.length !== 5) return false;
   return rows.every(
     ([chromosome = '', distance, , place, row, ...more]) =>
       row !== undefined &&
       more.length === 0 &&
       isNumber(distance) &&
-      isWhole(place) &&
-      (isWhole(chromosome) || /^[xym]/i.test(chromosome)),
+      isIntegerText(place) &&
+      (isIntegerText(chromosome) || /^[xym]/i.test(chromosome)),
   );
 }
 
 /** Whether the file contains marker distances for linkage analysis programs. */
-export function isLinkageData(sample: Sample): boolean {
-  if (!isWhole(firstWord(sample.lines[0]))) return false;
-  const rows = sample.lines.slice(0, 11).map(words);
+export function isLinkageData(sample: FileSample): boolean {
+  if (!isIntegerText(firstWord(sample.lines[0]))) return false;
+  const rows = sample.lines.slice(0, 11).map(splitOnWhitespace);
   const [first = [], second, third] = rows;
   if (second && second.length !== 4) return false;
-  if (third && !(isWhole(third.at(-1)) && Number(third.at(-1)) === third.length && third.length === Number(first[0]))) {
+  if (
+    third &&
+    !(isIntegerText(third.at(-1)) && Number(third.at(-1)) === third.length && third.length === Number(first[0]))
+  ) {
     return false;
   }
   const markers = rows.slice(3);
@@ -160,15 +164,15 @@ export function isLinkageData(sample: Sample): boolean {
   );
 }
 
-export function isAllegroScores(sample: Sample): boolean {
+export function isAllegroScores(sample: FileSample): boolean {
   if (firstWord(sample.lines[0]) !== 'family') return false;
-  const [head, ...rows] = sample.lines.slice(0, 12).map(words);
+  const [head, ...rows] = sample.lines.slice(0, 12).map(splitOnWhitespace);
   if (head?.join(' ') !== 'family location LOD marker') return false;
-  return rows.every(([family, location, score]) => isWhole(family) && isNumber(location) && isNumber(score));
+  return rows.every(([family, location, score]) => isIntegerText(family) && isNumber(location) && isNumber(score));
 }
 
 /** Creates a sniffer for GenePix microarray layouts or results. */
 export const isGenePix =
   (type: 'GenePix ArrayList' | 'GenePix Results') =>
-  ({ lines }: Sample): boolean =>
+  ({ lines }: FileSample): boolean =>
     (lines[0]?.split('\t')[0]?.includes('ATF') ?? false) && (lines[2]?.split('\t')[0]?.includes(type) ?? false);

@@ -1,13 +1,13 @@
 /** Names of the files in a tar archive, from their headers alone. https://pubs.opengroup.org/onlinepubs/9699919799/utilities/pax.html */
 import { TarCursor } from '../../archives/tar.js';
-import type { Window } from './file-window.js';
-import type { Member } from './sample.js';
+import type { LimitedFileReader } from './file-window.js';
+import type { SampledArchiveMember } from './sample.js';
 
 const MEMBERS_MAX = 1000;
 
 /** Lists members until the bytes end, because only the beginning of a compressed archive is available. */
-export async function tarMembers(file: Window): Promise<Member[]> {
-  const members: Member[] = [];
+export async function tarMembers(file: LimitedFileReader): Promise<SampledArchiveMember[]> {
+  const members: SampledArchiveMember[] = [];
   const cursor = new TarCursor();
   try {
     while (!cursor.isDone && members.length < MEMBERS_MAX) {

@@ -3,7 +3,7 @@
 const INTEGER = /^\s*[+-]?\d+\s*$/;
 const DECIMAL = /^\s*[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity|nan)\s*$/i;
 
-export function isWhole(text: string | undefined): text is string {
+export function isIntegerText(text: string | undefined): text is string {
   return text !== undefined && INTEGER.test(text);
 }
 
@@ -20,7 +20,7 @@ export function isStrand(text: string | undefined): boolean {
 }
 
 /** Splits a line at whitespace. */
-export function words(line: string | undefined): string[] {
+export function splitOnWhitespace(line: string | undefined): string[] {
   const trimmed = (line ?? '').trim();
   return trimmed === '' ? [] : trimmed.split(/\s+/);
 }
@@ -29,7 +29,7 @@ export function firstWord(line: string | undefined): string {
   return /^\s*(\S+)/.exec(line ?? '')?.[1] ?? '';
 }
 
-export function same(left: readonly string[], right: readonly string[]): boolean {
+export function areStringListsEqual(left: readonly string[], right: readonly string[]): boolean {
   return left.length === right.length && left.every((one, index) => one === right[index]);
 }
 

@@ -3,26 +3,26 @@
  * quotations, line blocks, tables, admonitions, classes, code, substitutions, footnotes and targets. Unsupported syntax
  * becomes a paragraph or is shown verbatim. It never causes an error, because the reader cannot fix the help.
  */
-import { nameOf } from './inline.js';
-import { countWhile, directiveParts, indentedFrom, withRest } from './lines.js';
-import { GRID_BORDER, gridTable, SIMPLE_BORDER, simpleTable, type Table } from './tables.js';
+import { normalizeReferenceName } from './inline.js';
+import { countWhile, joinWithIndentedBlock, parseDirectiveParts, readIndentedBlock } from './lines.js';
+import { GRID_TABLE_BORDER, parseGridTable, parseSimpleTable, type RstTable, SIMPLE_TABLE_BORDER } from './tables.js';
 
-export type Block =
+export type RstBlock =
   | { kind: 'heading'; level: number; text: string }
   | { kind: 'paragraph'; text: string; mark?: string }
   | { kind: 'literal'; text: string }
   | { kind: 'lines'; lines: string[] }
-  | { kind: 'bullets'; items: Block[][] }
-  | { kind: 'numbers'; start: number; style: '1' | 'a' | 'A' | 'i' | 'I'; items: Block[][] }
-  | { kind: 'definitions'; items: { term: string; body: Block[] }[] }
-  | { kind: 'quote'; blocks: Block[] }
-  | { kind: 'admonition'; type: string; title: string; blocks: Block[] }
-  | { kind: 'footnote'; label: string; blocks: Block[] }
-  | { kind: 'table'; table: Table }
+  | { kind: 'bullets'; items: RstBlock[][] }
+  | { kind: 'numbers'; start: number; style: '1' | 'a' | 'A' | 'i' | 'I'; items: RstBlock[][] }
+  | { kind: 'definitions'; items: { term: string; body: RstBlock[] }[] }
+  | { kind: 'quote'; blocks: RstBlock[] }
+  | { kind: 'admonition'; type: string; title: string; blocks: RstBlock[] }
+  | { kind: 'footnote'; label: string; blocks: RstBlock[] }
+  | { kind: 'table'; table: RstTable }
   | { kind: 'rule' };
 
-export interface Parsed {
-  blocks: Block[];
+export interface ParsedRstDocument {
+  blocks: RstBlock[];
   targets: Map<string, string>;
   substitutions: Map<string, string>;
 }
@@ -64,7 +64,7 @@ const IGNORED_DIRECTIVES = new Set([
   'title',
 ]);
 
-export function parseRst(text: string): Parsed {
+export function parseRst(text: string): ParsedRstDocument {
   const parser = new Parser();
   const blocks = parser.parse(text.split('\n'), 0);
   return { blocks, targets: parser.targets, substitutions: parser.substitutions };
@@ -76,9 +76,9 @@ class Parser {
   /** Heading underline styles in order of first appearance, which determines the heading levels. */
   private readonly adornments: string[] = [];
 
-  parse(lines: readonly string[], depth: number): Block[] {
+  parse(lines: readonly string[], depth: number): RstBlock[] {
     if (depth > DEPTH_MAX) return [{ kind: 'literal', text: lines.join('\n') }];
-    const blocks: Block[] = [];
+    const blocks: RstBlock[] = [];
     let mark: string | undefined;
     for (let at = 0; at < lines.length; ) {
       if ((lines[at] as string).trim() === '') {
@@ -101,23 +101,23 @@ class Parser {
     lines: readonly string[],
     at: number,
     depth: number,
-  ): { used: number; found: Block[]; nextMark?: string } {
+  ): { used: number; found: RstBlock[]; nextMark?: string } {
     const line = lines[at] as string;
     const next = lines[at + 1] ?? '';
     if (line.startsWith(' ')) {
-      const body = indentedFrom(lines, at);
+      const body = readIndentedBlock(lines, at);
       return { used: body.used, found: [{ kind: 'quote', blocks: this.parse(body.lines, depth + 1) }] };
     }
     if (line.startsWith('..') && (line.length === 2 || line[2] === ' ')) return this.explicit(lines, at, depth);
     if (line.startsWith('__ ')) return { used: 1, found: [] };
-    if (GRID_BORDER.test(line.trimEnd())) {
-      const grid = gridTable(lines.slice(at, at + TABLE_LINES_MAX));
+    if (GRID_TABLE_BORDER.test(line.trimEnd())) {
+      const grid = parseGridTable(lines.slice(at, at + TABLE_LINES_MAX));
       if (grid) return { used: grid.used, found: [{ kind: 'table', table: grid.table }] };
       const drawn = countWhile(lines, at, (one) => one.trim() !== '');
       return { used: drawn, found: [{ kind: 'literal', text: lines.slice(at, at + drawn).join('\n') }] };
     }
-    if (SIMPLE_BORDER.test(line)) {
-      const simple = simpleTable(lines.slice(at, at + TABLE_LINES_MAX));
+    if (SIMPLE_TABLE_BORDER.test(line)) {
+      const simple = parseSimpleTable(lines.slice(at, at + TABLE_LINES_MAX));
       if (simple) return { used: simple.used, found: [{ kind: 'table', table: simple.table }] };
     }
     const heading = this.heading(lines, at);
@@ -128,7 +128,7 @@ class Parser {
     return this.list(lines, at, depth) ?? this.body(lines, at, depth);
   }
 
-  private heading(lines: readonly string[], at: number): { used: number; found: Block[] } | undefined {
+  private heading(lines: readonly string[], at: number): { used: number; found: RstBlock[] } | undefined {
     const [first = '', second = '', third = ''] = [lines[at], lines[at + 1], lines[at + 2]].map((line) =>
       line?.trimEnd(),
     );
@@ -139,14 +139,14 @@ class Parser {
     return this.headingOf(first.trim(), second[0] as string, 2);
   }
 
-  private headingOf(text: string, adornment: string, used: number): { used: number; found: Block[] } {
+  private headingOf(text: string, adornment: string, used: number): { used: number; found: RstBlock[] } {
     if (!this.adornments.includes(adornment)) this.adornments.push(adornment);
     const level = Math.min(6, this.adornments.indexOf(adornment) + 2);
-    this.targets.set(nameOf(text), '');
+    this.targets.set(normalizeReferenceName(text), '');
     return { used, found: [{ kind: 'heading', level, text }] };
   }
 
-  private list(lines: readonly string[], at: number, depth: number): { used: number; found: Block[] } | undefined {
+  private list(lines: readonly string[], at: number, depth: number): { used: number; found: RstBlock[] } | undefined {
     const line = lines[at] as string;
     const bullet = BULLET.exec(line);
     if (bullet) {
@@ -192,16 +192,16 @@ class Parser {
     depth: number,
     begins: (line: string) => boolean,
     markOf: (line: string) => string,
-  ): { items: Block[][]; used: number } {
-    const items: Block[][] = [];
+  ): { items: RstBlock[][]; used: number } {
+    const items: RstBlock[][] = [];
     let to = at;
     while (to < lines.length) {
       const line = lines[to] as string;
       if (!begins(line)) break;
       const mark = markOf(line);
-      const rest = indentedFrom(lines, to + 1);
+      const rest = readIndentedBlock(lines, to + 1);
       const own = line.slice(mark.length);
-      items.push(this.parse(withRest(own, rest), depth + 1));
+      items.push(this.parse(joinWithIndentedBlock(own, rest), depth + 1));
       to += 1 + rest.used;
       const blanks = countWhile(lines, to, (one) => one.trim() === '');
       if (!begins(lines[to + blanks] ?? '')) break;
@@ -210,16 +210,21 @@ class Parser {
     return { items, used: to - at };
   }
 
-  private terms(lines: readonly string[], at: number, depth: number, begins: RegExp): { used: number; found: Block[] } {
-    const items: { term: string; body: Block[] }[] = [];
+  private terms(
+    lines: readonly string[],
+    at: number,
+    depth: number,
+    begins: RegExp,
+  ): { used: number; found: RstBlock[] } {
+    const items: { term: string; body: RstBlock[] }[] = [];
     let to = at;
     while (to < lines.length) {
       const line = lines[to] as string;
       const found = begins.exec(line);
       if (!found) break;
-      const rest = indentedFrom(lines, to + 1);
+      const rest = readIndentedBlock(lines, to + 1);
       const own = line.slice(found[0].length);
-      const body = this.parse(withRest(own, rest), depth + 1);
+      const body = this.parse(joinWithIndentedBlock(own, rest), depth + 1);
       items.push({ term: found[1] ?? '', body });
       to += 1 + rest.used;
       const blanks = countWhile(lines, to, (one) => one.trim() === '');
@@ -230,7 +235,7 @@ class Parser {
   }
 
   /** Parses a paragraph, along with a definition or literal block that follows it. */
-  private body(lines: readonly string[], at: number, depth: number): { used: number; found: Block[] } {
+  private body(lines: readonly string[], at: number, depth: number): { used: number; found: RstBlock[] } {
     const next = lines[at + 1] ?? '';
     const line = lines[at] as string;
     if (/^ +\S/.test(next) && !line.trimEnd().endsWith('::')) return this.definitions(lines, at, depth);
@@ -245,10 +250,10 @@ class Parser {
       .join('\n');
     if (!text.endsWith('::')) return { used, found: [{ kind: 'paragraph', text }] };
     const shown = text === '::' ? '' : text.replace(/(?<!\s)\s*::$/, /\s::$/.test(text) ? '' : ':');
-    const found: Block[] = shown === '' ? [] : [{ kind: 'paragraph', text: shown }];
+    const found: RstBlock[] = shown === '' ? [] : [{ kind: 'paragraph', text: shown }];
     const blanks = countWhile(lines, at + used, (one) => one.trim() === '');
     const from = at + used + blanks;
-    const literal = indentedFrom(lines, from);
+    const literal = readIndentedBlock(lines, from);
     if (literal.used > 0) {
       found.push({ kind: 'literal', text: literal.lines.join('\n') });
       return { used: used + blanks + literal.used, found };
@@ -261,11 +266,11 @@ class Parser {
     return { used: used + blanks + quoted, found };
   }
 
-  private definitions(lines: readonly string[], at: number, depth: number): { used: number; found: Block[] } {
-    const items: { term: string; body: Block[] }[] = [];
+  private definitions(lines: readonly string[], at: number, depth: number): { used: number; found: RstBlock[] } {
+    const items: { term: string; body: RstBlock[] }[] = [];
     let to = at;
     while (to < lines.length && /^\S/.test(lines[to] as string) && /^ +\S/.test(lines[to + 1] ?? '')) {
-      const body = indentedFrom(lines, to + 1);
+      const body = readIndentedBlock(lines, to + 1);
       items.push({ term: (lines[to] as string).trim(), body: this.parse(body.lines, depth + 1) });
       to += 1 + body.used;
       const blanks = countWhile(lines, to, (one) => one.trim() === '');
@@ -280,28 +285,28 @@ class Parser {
     lines: readonly string[],
     at: number,
     depth: number,
-  ): { used: number; found: Block[]; nextMark?: string } {
+  ): { used: number; found: RstBlock[]; nextMark?: string } {
     const line = lines[at] as string;
-    const rest = indentedFrom(lines, at + 1);
+    const rest = readIndentedBlock(lines, at + 1);
     const used = 1 + rest.used;
     const target = /^\.\. +_(?:`([^`]+)`|((?:\\:|[^:])+)):\s*(.*)$/.exec(line);
     if (target) {
       const address = [target[3] ?? '', ...rest.lines.map((one) => one.trim())].join('');
-      this.targets.set(nameOf((target[1] ?? target[2] ?? '').replace(/\\/g, '')), address);
+      this.targets.set(normalizeReferenceName((target[1] ?? target[2] ?? '').replace(/\\/g, '')), address);
       return { used, found: [] };
     }
     const footnote = /^\.\. +\[([^\]\s]+)\]\s+(.*)$/.exec(line);
     if (footnote) {
-      const blocks = this.parse(withRest(footnote[2] ?? '', rest), depth + 1);
+      const blocks = this.parse(joinWithIndentedBlock(footnote[2] ?? '', rest), depth + 1);
       return { used, found: [{ kind: 'footnote', label: footnote[1] ?? '', blocks }] };
     }
     const directive = DIRECTIVE.exec(line);
     if (!directive) return { used, found: [] };
     const [whole, substituted, name = ''] = directive;
-    const { args, options, content } = directiveParts(line.slice(whole.length), rest);
+    const { args, options, content } = parseDirectiveParts(line.slice(whole.length), rest);
     if (substituted !== undefined) {
       const text = name === 'replace' ? [args, ...content].join(' ').trim() : imageText(args, options);
-      this.substitutions.set(nameOf(substituted), text);
+      this.substitutions.set(normalizeReferenceName(substituted), text);
       return { used, found: [] };
     }
     return { used, ...this.directive(name.toLowerCase(), args, options, content, depth) };
@@ -313,7 +318,7 @@ class Parser {
     options: ReadonlyMap<string, string>,
     content: readonly string[],
     depth: number,
-  ): { found: Block[]; nextMark?: string } {
+  ): { found: RstBlock[]; nextMark?: string } {
     if (name === 'class') {
       const nextMark = args.split(/\s+/).find((one) => MARKS.has(one));
       if (content.length > 0) {
@@ -331,7 +336,7 @@ class Parser {
     }
     if (name === 'image') return { found: [{ kind: 'paragraph', text: imageText(args, options) }] };
     if (name === 'figure') {
-      const image: Block = { kind: 'paragraph', text: imageText(args, options) };
+      const image: RstBlock = { kind: 'paragraph', text: imageText(args, options) };
       return { found: [image, ...this.parse(content, depth + 1)] };
     }
     if (LITERALS.has(name)) {

@@ -3,10 +3,10 @@
  * unclosed delimiter is treated as text, and all text is escaped.
  */
 import { escapeHtml } from '../../../../protocol/runtime/text/text.js';
-import { anchor } from '../html.js';
+import { renderHtmlLink } from '../html.js';
 
 /** The link targets and substitutions defined in the document. */
-export interface References {
+export interface RstReferences {
   /** Link URLs, by lower-case target name. */
   targets: ReadonlyMap<string, string>;
   /** Replacement text for each `|name|` substitution. */
@@ -22,7 +22,7 @@ const FOOTNOTE = /\[(\d+|[#*]|[A-Za-z][\w-]*)\]_/y;
 const ROLE = /:([A-Za-z][\w-]*):(?=`)/y;
 const SUBSTITUTIONS_DEEP = 3;
 
-export function inlineHtml(text: string, references: References, depth = 0): string {
+export function renderInlineRst(text: string, references: RstReferences, depth = 0): string {
   return new Scanner(text, references, depth).run();
 }
 
@@ -37,7 +37,7 @@ class Scanner {
 
   constructor(
     private readonly text: string,
-    private readonly references: References,
+    private readonly references: RstReferences,
     private readonly depth: number,
   ) {}
 
@@ -112,8 +112,8 @@ class Scanner {
     this.at += ending.length;
     const embedded = /^([\s\S]*?)(?<!\s)\s*<([^<>]+)>$/.exec(shown);
     const label = (embedded?.[1] || embedded?.[2]) ?? shown;
-    const target = embedded?.[2] ?? this.references.targets.get(nameOf(shown));
-    this.html += anchor(this.resolved(target), escapeHtml(label.replace(/\s+/g, ' ')));
+    const target = embedded?.[2] ?? this.references.targets.get(normalizeReferenceName(shown));
+    this.html += renderHtmlLink(this.resolved(target), escapeHtml(label.replace(/\s+/g, ' ')));
     return true;
   }
 
@@ -121,7 +121,7 @@ class Scanner {
   private resolved(target: string | undefined): string | undefined {
     const name = /^(.*[^_])_$/.exec(target ?? '')?.[1];
     if (target === undefined || name === undefined || /^[a-z]+:/i.test(target)) return target?.replace(/\s+/g, '');
-    return this.references.targets.get(nameOf(name));
+    return this.references.targets.get(normalizeReferenceName(name));
   }
 
   private role(): boolean {
@@ -138,13 +138,13 @@ class Scanner {
   private substitution(): boolean {
     const from = this.at;
     const name = this.between('|', '|', /[\s'")\]}>\-/:.,;!?\\_]/);
-    const text = name === undefined ? undefined : this.references.substitutions.get(nameOf(name));
+    const text = name === undefined ? undefined : this.references.substitutions.get(normalizeReferenceName(name));
     if (text === undefined || this.depth >= SUBSTITUTIONS_DEEP) {
       this.at = from;
       return false;
     }
     if (this.text[this.at] === '_') this.at++;
-    this.html += inlineHtml(text, this.references, this.depth + 1);
+    this.html += renderInlineRst(text, this.references, this.depth + 1);
     return true;
   }
 
@@ -163,24 +163,24 @@ class Scanner {
     const url = URL.exec(this.text)?.[0].replace(/(?<![.,;:!?'")\]}>*])[.,;:!?'")\]}>*]+$/, '');
     if (url !== undefined && url.length > 8) {
       this.at += url.length;
-      this.html += anchor(url, escapeHtml(url));
+      this.html += renderHtmlLink(url, escapeHtml(url));
       return true;
     }
     EMAIL.lastIndex = this.at;
     const email = EMAIL.exec(this.text)?.[0];
     if (email !== undefined) {
       this.at += email.length;
-      this.html += anchor(`mailto:${email}`, escapeHtml(email));
+      this.html += renderHtmlLink(`mailto:${email}`, escapeHtml(email));
       return true;
     }
     WORD.lastIndex = this.at;
     const word = WORD.exec(this.text)?.[0] ?? (this.text[this.at] as string);
     this.at += word.length;
     const rest = /^__?(?![A-Za-z0-9_])/.exec(this.text.slice(this.at, this.at + 3))?.[0];
-    const target = rest === undefined ? undefined : this.references.targets.get(nameOf(word));
+    const target = rest === undefined ? undefined : this.references.targets.get(normalizeReferenceName(word));
     if (rest !== undefined && target !== undefined) {
       this.at += rest.length;
-      this.html += anchor(this.resolved(target), escapeHtml(word));
+      this.html += renderHtmlLink(this.resolved(target), escapeHtml(word));
     } else this.html += escapeHtml(word);
     // An underscore or asterisk inside a word is not a delimiter.
     while (/[_*`|]/.test(this.text[this.at] ?? ' ') && rest === undefined) {
@@ -241,6 +241,6 @@ function unescaped(text: string): string {
 }
 
 /** Normalises a reference name, because references ignore case and differences in whitespace. */
-export function nameOf(text: string): string {
+export function normalizeReferenceName(text: string): string {
   return text.replace(/\s+/g, ' ').trim().toLowerCase();
 }

@@ -3,24 +3,24 @@
  * escaped, so only the renderer emits tags.
  */
 import { escapeHtml } from '../../../../protocol/runtime/text/text.js';
-import { type Block, parseRst } from './blocks.js';
-import { inlineHtml, type References } from './inline.js';
+import { parseRst, type RstBlock } from './blocks.js';
+import { type RstReferences, renderInlineRst } from './inline.js';
 import { dedent } from './lines.js';
-import type { Cell } from './tables.js';
+import type { RstTableCell } from './tables.js';
 
-export function rstHtml(text: string): string {
+export function renderRstToHtml(text: string): string {
   const { blocks, targets, substitutions } = parseRst(text);
   return new Renderer({ targets, substitutions }).blocks(blocks);
 }
 
 class Renderer {
-  constructor(private readonly references: References) {}
+  constructor(private readonly references: RstReferences) {}
 
-  blocks(blocks: readonly Block[]): string {
+  blocks(blocks: readonly RstBlock[]): string {
     return blocks.map((block) => this.block(block)).join('\n');
   }
 
-  private block(block: Block): string {
+  private block(block: RstBlock): string {
     switch (block.kind) {
       case 'heading':
         return `<h${block.level}>${this.inline(block.text)}</h${block.level}>`;
@@ -54,12 +54,12 @@ class Renderer {
     }
   }
 
-  private items(items: readonly Block[][]): string {
+  private items(items: readonly RstBlock[][]): string {
     return items.map((item) => `<li>${this.compact(item)}</li>`).join('');
   }
 
   /** Renders blocks, omitting the `<p>` tag of a single paragraph that is followed by nothing but lists. */
-  private compact(blocks: readonly Block[]): string {
+  private compact(blocks: readonly RstBlock[]): string {
     const [first, ...rest] = blocks;
     if (first?.kind !== 'paragraph' || first.mark !== undefined) return this.blocks(blocks);
     const text = this.inline(first.text);
@@ -67,20 +67,20 @@ class Renderer {
     return lists ? text + this.blocks(rest) : this.blocks(blocks);
   }
 
-  private table(head: readonly Cell[][], body: readonly Cell[][]): string {
-    const rows = (cells: readonly Cell[][], tag: 'th' | 'td') =>
+  private table(head: readonly RstTableCell[][], body: readonly RstTableCell[][]): string {
+    const rows = (cells: readonly RstTableCell[][], tag: 'th' | 'td') =>
       cells.map((row) => `<tr>${row.map((cell) => this.cell(cell, tag)).join('')}</tr>`).join('');
     const top = head.length === 0 ? '' : `<thead>${rows(head, 'th')}</thead>`;
     return `<table class="table">${top}<tbody>${rows(body, 'td')}</tbody></table>`;
   }
 
-  private cell({ lines, columns }: Cell, tag: 'th' | 'td'): string {
+  private cell({ lines, columns }: RstTableCell, tag: 'th' | 'td'): string {
     const span = columns === 1 ? '' : ` colspan="${columns}"`;
     const { blocks } = parseRst(dedent(lines).join('\n'));
     return `<${tag}${span}>${this.compact(blocks)}</${tag}>`;
   }
 
   private inline(text: string): string {
-    return inlineHtml(text, this.references);
+    return renderInlineRst(text, this.references);
   }
 }

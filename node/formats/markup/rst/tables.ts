@@ -3,24 +3,24 @@
  * verbatim.
  */
 
-export interface Cell {
+export interface RstTableCell {
   lines: string[];
   columns: number;
 }
 
-export interface Table {
-  head: Cell[][];
-  body: Cell[][];
+export interface RstTable {
+  head: RstTableCell[][];
+  body: RstTableCell[][];
 }
 
 const COLUMNS_MAX = 100;
 const ROWS_MAX = 5000;
 
-export const SIMPLE_BORDER = /^={2,}(?: +={2,})* *$/;
-export const GRID_BORDER = /^\+(?:[-=]+\+)+$/;
+export const SIMPLE_TABLE_BORDER = /^={2,}(?: +={2,})* *$/;
+export const GRID_TABLE_BORDER = /^\+(?:[-=]+\+)+$/;
 
 /** Parses a simple table (with `==== ====` borders), or returns undefined. `used` is the number of lines consumed. */
-export function simpleTable(lines: readonly string[]): { table: Table; used: number } | undefined {
+export function parseSimpleTable(lines: readonly string[]): { table: RstTable; used: number } | undefined {
   const columns = [...(lines[0] ?? '').matchAll(/=+/g)].map(({ index, 0: run }) => ({
     from: index,
     to: index + run.length,
@@ -29,7 +29,7 @@ export function simpleTable(lines: readonly string[]): { table: Table; used: num
   const borders: number[] = [0];
   for (let at = 1; at < lines.length && borders.length < 3; at++) {
     const line = lines[at] as string;
-    if (SIMPLE_BORDER.test(line) && line.includes('=')) {
+    if (SIMPLE_TABLE_BORDER.test(line) && line.includes('=')) {
       borders.push(at);
       // The last border has a blank line or nothing after it.
       if ((lines[at + 1] ?? '').trim() === '') break;
@@ -46,8 +46,11 @@ export function simpleTable(lines: readonly string[]): { table: Table; used: num
   return { table: { head, body }, used: (third ?? second) + 1 };
 }
 
-function simpleRows(lines: readonly string[], columns: readonly { from: number; to: number }[]): Cell[][] | undefined {
-  const rows: Cell[][] = [];
+function simpleRows(
+  lines: readonly string[],
+  columns: readonly { from: number; to: number }[],
+): RstTableCell[][] | undefined {
+  const rows: RstTableCell[][] = [];
   for (const line of lines) {
     if (line.trim() === '' || /^-+(?: +-+)* *$/.test(line)) continue;
     const texts = columns.map(({ from }, index) => line.slice(from, columns[index + 1]?.from ?? line.length));
@@ -67,26 +70,26 @@ function simpleRows(lines: readonly string[], columns: readonly { from: number; 
 }
 
 /** Parses a grid table (with `+---+---+` borders), or returns undefined. `used` is the number of lines consumed. */
-export function gridTable(lines: readonly string[]): { table: Table; used: number } | undefined {
+export function parseGridTable(lines: readonly string[]): { table: RstTable; used: number } | undefined {
   let used = 0;
   while (used < lines.length && /^[+|]/.test(lines[used] as string)) used++;
   const drawn = lines.slice(0, used).map((line) => line.trimEnd());
   const width = drawn[0]?.length ?? 0;
-  if (used < 3 || !GRID_BORDER.test(drawn.at(-1) ?? '') || drawn.some((line) => line.length !== width))
+  if (used < 3 || !GRID_TABLE_BORDER.test(drawn.at(-1) ?? '') || drawn.some((line) => line.length !== width))
     return undefined;
   const edges = new Set<number>();
   for (const line of drawn) {
-    if (GRID_BORDER.test(line)) for (const { index } of line.matchAll(/\+/g)) edges.add(index);
+    if (GRID_TABLE_BORDER.test(line)) for (const { index } of line.matchAll(/\+/g)) edges.add(index);
     // A partial border indicates a cell that spans rows, which is not supported.
     else if (/\+[-=]{2,}\+|\+[-=]{2,}\||\|[-=]{2,}\+/.test(line)) return undefined;
   }
   const sorted = [...edges].sort((a, b) => a - b);
   if (sorted.length - 1 > COLUMNS_MAX) return undefined;
-  const head: Cell[][] = [];
-  let rows: Cell[][] = [];
+  const head: RstTableCell[][] = [];
+  let rows: RstTableCell[][] = [];
   let block: string[] = [];
   for (const line of drawn.slice(1)) {
-    if (!GRID_BORDER.test(line)) {
+    if (!GRID_TABLE_BORDER.test(line)) {
       block.push(line);
       continue;
     }
@@ -100,8 +103,8 @@ export function gridTable(lines: readonly string[]): { table: Table; used: numbe
   return { table: { head, body: rows }, used };
 }
 
-function gridRow(block: readonly string[], edges: readonly number[]): Cell[] {
-  const cells: Cell[] = [];
+function gridRow(block: readonly string[], edges: readonly number[]): RstTableCell[] {
+  const cells: RstTableCell[] = [];
   let from = 0;
   for (let index = 1; index < edges.length; index++) {
     const edge = edges[index] as number;

@@ -4,7 +4,7 @@ import type { DataFolder } from '../../data-folder.js';
 import type { Logger } from '../../logging/logger.js';
 import type { Store } from '../store.js';
 
-export interface StepDeps {
+export interface MigrationStepDeps {
   store: Store;
   folder: Pick<DataFolder, 'path' | 'file'>;
   clock: Pick<Clock, 'now'>;
@@ -16,10 +16,10 @@ export interface StepDeps {
  * One step of a migration. It changes the store, and changes files only to match the store. After a crash all steps run
  * again, in either direction, so each must cope with any step having been interrupted at any commit.
  */
-export interface Step {
+export interface MigrationStep {
   /** The step's progress label, for example "indexing the accounts". */
   doing: string;
-  run(deps: StepDeps): Promise<void>;
+  run(deps: MigrationStepDeps): Promise<void>;
 }
 
 export interface Migration {
@@ -27,15 +27,18 @@ export interface Migration {
   to: number;
   /** The last release that uses the previous format. */
   versionBefore: string;
-  forward: readonly Step[];
-  back: readonly Step[];
+  forward: readonly MigrationStep[];
+  back: readonly MigrationStep[];
   /** Lists the reasons why the older version would not find the folder's files, each with a hint. */
-  filesAway(folder: StepDeps['folder']): Promise<string[]>;
+  filesAway(folder: MigrationStepDeps['folder']): Promise<string[]>;
   /** Lists the stored data that prevents a downgrade, each with a hint. */
   obstacles(store: Store): Promise<string[]>;
 }
 
-export async function obstaclesIn(store: Store, checks: readonly Migration['obstacles'][]): Promise<string[]> {
+export async function collectDowngradeBlockers(
+  store: Store,
+  checks: readonly Migration['obstacles'][],
+): Promise<string[]> {
   return (await Promise.all(checks.map((check) => check(store)))).flat();
 }
 
@@ -43,7 +46,7 @@ export async function obstaclesIn(store: Store, checks: readonly Migration['obst
  * The format versions of a data folder and its store. An upgrade raises `folder` first and `store` last; a downgrade
  * does the reverse.
  */
-export interface Formats {
+export interface DataFormatVersions {
   /** The format in `folder.json`. Versions that do not support it reject the folder. */
   folder: number;
   /** The format to which the store's content has been fully converted. */
@@ -51,13 +54,16 @@ export interface Formats {
 }
 
 /** Returns the pending migrations in order, or undefined if the folder is too old for the list. */
-export function pendingOf(migrations: readonly Migration[], formats: Formats): Migration[] | undefined {
+export function selectPendingMigrations(
+  migrations: readonly Migration[],
+  formats: DataFormatVersions,
+): Migration[] | undefined {
   const whole = Math.min(formats.folder, formats.store);
   const pending = migrations.filter(({ to }) => to > whole).sort((a, b) => a.to - b.to);
   return pending.every(({ to }, index) => to === whole + 1 + index) ? pending : undefined;
 }
 
 /** Whether this migration, or its reversal, has started but not finished. */
-export function isUnderWay({ to }: Pick<Migration, 'to'>, formats: Formats): boolean {
+export function isMigrationInProgress({ to }: Pick<Migration, 'to'>, formats: DataFormatVersions): boolean {
   return formats.folder === to && formats.store < to;
 }

@@ -5,16 +5,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DataFolder, FOLDER_FORMAT, folderErrors, makeFolder, writeDurably } from '../../data-folder.js';
-import type { Formats } from './migration.js';
+import type { DataFormatVersions } from './migration.js';
 
-export const STORE = 'store';
+export const STORE_FOLDER_NAME = 'store';
 const FORMAT = 'FORMAT';
 
 /**
  * Reads the store's format version. Undefined if there is no FORMAT file, as in format 1.
  * @throws `folder/damaged`
  */
-export function storeFormat(storeFolder: string): number | undefined {
+export function readStoreFormat(storeFolder: string): number | undefined {
   const file = join(storeFolder, FORMAT);
   let text: string;
   try {
@@ -38,11 +38,11 @@ export function writeStoreFormat(storeFolder: string, format: number): void {
  * Reads the current format versions of the folder and its store from disk.
  * @throws `folder/newer`, `folder/damaged`
  */
-export function formatsOf(folder: DataFolder): Formats {
+export function readFormatVersions(folder: DataFolder): DataFormatVersions {
   const { format } = DataFolder.open(folder.path, folder.info.kind).info;
-  const store = storeFormat(folder.file(STORE)) ?? format;
+  const store = readStoreFormat(folder.file(STORE_FOLDER_NAME)) ?? format;
   if (store > FOLDER_FORMAT) {
-    throw folderErrors('newer', { folder: folder.file(STORE), found: store, format: FOLDER_FORMAT });
+    throw folderErrors('newer', { folder: folder.file(STORE_FOLDER_NAME), found: store, format: FOLDER_FORMAT });
   }
   return { folder: format, store };
 }

@@ -1,6 +1,6 @@
 /**
  * This folder converts data folders between formats. This file upgrades a locked folder before its store is used, and
- * downgrades it by one format on request. See docs/decisions/040-formats-and-versions.md.
+ * downgrades it by one format on request. See docs/design/decisions/040-formats-and-versions.md.
  * Upgrade: copy the store, raise `folder.json`, run the steps, raise the store's FORMAT.
  * Downgrade: copy the store, lower the store's FORMAT, run the steps, lower `folder.json`.
  * An older version therefore opens the folder only when the store is entirely in its format, and an interrupted change
@@ -11,11 +11,17 @@ import type { Clock } from '../../clock.js';
 import { DataFolder } from '../../data-folder.js';
 import { describeError } from '../../errors.js';
 import type { Logger } from '../../logging/logger.js';
-import { levelStores, type Store, type Stores } from '../store.js';
+import { levelStoreFactory, type Store, type StoreFactory } from '../store.js';
 import { upgradeErrors } from './errors.js';
-import { finishPuttingBack, keptCopy, noteOvertaken, putBack, takeCopy } from './kept-copy.js';
-import { isUnderWay, type Migration, pendingOf, type Step } from './migration.js';
-import { formatsOf, STORE, storeFormat, writeStoreFormat } from './store-format.js';
+import { isMigrationInProgress, type Migration, type MigrationStep, selectPendingMigrations } from './migration.js';
+import {
+  createRollbackCopy,
+  findRollbackCopy,
+  finishPendingRollback,
+  markRollbackCopyOutdated,
+  restoreRollbackCopy,
+} from './rollback-copy.js';
+import { readFormatVersions, readStoreFormat, STORE_FOLDER_NAME, writeStoreFormat } from './store-format.js';
 
 export interface UpgradeProgress {
   doing: string;
@@ -27,7 +33,7 @@ export interface UpgradeProgress {
 export interface UpgradeDeps {
   folder: DataFolder;
   migrations: readonly Migration[];
-  stores: Stores;
+  stores: StoreFactory;
   clock: Pick<Clock, 'now' | 'monotonic'>;
   log: Logger;
   /** Receives progress updates. By default they are logged. */
@@ -48,22 +54,22 @@ const LOG_EVERY_MS = 5000;
 export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<FormatChange> {
   const deps = withProgress(baseDeps);
   const { folder, log } = deps;
-  await finishPuttingBack(folder, bytes(deps, 'restoring the rollback copy'));
-  const formats = formatsOf(folder);
+  await finishPendingRollback(folder, bytes(deps, 'restoring the rollback copy'));
+  const formats = readFormatVersions(folder);
   const from = Math.min(formats.folder, formats.store);
-  const pending = pendingFor(deps);
+  const pending = getPendingMigrations(deps);
   for (const migration of pending) {
     const change = { folder: folder.path, from: migration.to - 1, to: migration.to };
     log.info(change, 'upgrading the data folder; older versions will no longer open it');
     await forward(deps, migration);
-    log.info({ ...change, copy: keptCopy(folder, change.from)?.path }, 'the data folder was upgraded');
+    log.info({ ...change, copy: findRollbackCopy(folder, change.from)?.path }, 'the data folder was upgraded');
   }
   const to = pending.at(-1)?.to ?? from;
   // Another process may have upgraded the folder since this one read `folder.json`.
   if (folder.info.format !== to) folder.setFormat(to);
-  const isNew = folder.info.boot === 0 && storeFormat(folder.file(STORE)) === undefined;
+  const isNew = folder.info.boot === 0 && readStoreFormat(folder.file(STORE_FOLDER_NAME)) === undefined;
   // An injected store is not in this folder, so it gets no FORMAT file.
-  if (isNew && deps.stores === levelStores) writeStoreFormat(folder.file(STORE), to);
+  if (isNew && deps.stores === levelStoreFactory) writeStoreFormat(folder.file(STORE_FOLDER_NAME), to);
   return { from, to };
 }
 
@@ -71,9 +77,9 @@ export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<FormatChange
  * Returns a folder's pending migrations without changing anything.
  * @throws `upgrade/too-old`, `folder/newer`
  */
-export function pendingFor({ folder, migrations }: Pick<UpgradeDeps, 'folder' | 'migrations'>): Migration[] {
-  const formats = formatsOf(folder);
-  const pending = pendingOf(migrations, formats);
+export function getPendingMigrations({ folder, migrations }: Pick<UpgradeDeps, 'folder' | 'migrations'>): Migration[] {
+  const formats = readFormatVersions(folder);
+  const pending = selectPendingMigrations(migrations, formats);
   if (pending !== undefined) return pending;
   const oldest = Math.min(...migrations.map(({ to }) => to - 1));
   throw upgradeErrors('too-old', { folder: folder.path, found: Math.min(formats.folder, formats.store), oldest });
@@ -83,13 +89,13 @@ async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promi
   const { folder } = deps;
   const { to } = migration;
   // Take a fresh copy unless resuming: the older version may have run since an attempt that never raised the format.
-  if (!isUnderWay(migration, formatsOf(folder))) await copyStore(deps, to - 1);
+  if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, to - 1);
   await withStore(deps, async (store) => {
-    writeStoreFormat(folder.file(STORE), to - 1);
-    if (formatsOf(folder).folder < to) folder.setFormat(to);
+    writeStoreFormat(folder.file(STORE_FOLDER_NAME), to - 1);
+    if (readFormatVersions(folder).folder < to) folder.setFormat(to);
     await runSteps(deps, store, migration.forward, to);
-    noteOvertaken(folder, to - 1);
-    writeStoreFormat(folder.file(STORE), to);
+    markRollbackCopyOutdated(folder, to - 1);
+    writeStoreFormat(folder.file(STORE_FOLDER_NAME), to);
   });
 }
 
@@ -102,14 +108,14 @@ export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<FormatChange> 
   const { folder } = deps;
   const migration = getLastMigration(deps);
   const change = { from: migration.to, to: migration.to - 1 };
-  if (await finishPuttingBack(folder, bytes(deps, 'restoring the rollback copy'))) return change;
+  if (await finishPendingRollback(folder, bytes(deps, 'restoring the rollback copy'))) return change;
   const obstacles = await withStore(deps, (store) => migration.obstacles(store));
   assertNoBlockers(folder, change, [...(await migration.filesAway(folder)), ...obstacles]);
-  if (!isUnderWay(migration, formatsOf(folder))) await copyStore(deps, change.from);
+  if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, change.from);
   await withStore(deps, async (store) => {
-    writeStoreFormat(folder.file(STORE), change.to);
+    writeStoreFormat(folder.file(STORE_FOLDER_NAME), change.to);
     await runSteps(deps, store, migration.back, change.to);
-    noteOvertaken(folder, change.to);
+    markRollbackCopyOutdated(folder, change.to);
     folder.setFormat(change.to);
   });
   return change;
@@ -121,7 +127,7 @@ export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<FormatChange> 
  * network.
  * @throws `upgrade/…`, or store errors
  */
-export async function undoFromCopy(
+export async function undoUpgradeFromCopy(
   baseDeps: UpgradeDeps,
   storeId: string,
 ): Promise<FormatChange & { isRestored: boolean }> {
@@ -129,28 +135,29 @@ export async function undoFromCopy(
   const { folder, stores, clock } = deps;
   const migration = getLastMigration(deps);
   const change = { from: migration.to, to: migration.to - 1 };
-  const copy = keptCopy(folder, change.to);
+  const copy = findRollbackCopy(folder, change.to);
   if (copy === undefined) throw upgradeErrors('no-copy', { folder: folder.path, format: change.to });
   const done = { ...change, isRestored: copy.isOvertaken };
   const progress = bytes(deps, 'restoring the rollback copy');
-  if (await finishPuttingBack(folder, progress)) return done;
-  stores.refuseDamaged(`${copy.path}/${STORE}`, { mustExist: true });
+  if (await finishPendingRollback(folder, progress)) return done;
+  stores.refuseDamaged(`${copy.path}/${STORE_FOLDER_NAME}`, { mustExist: true });
   if (copy.isOvertaken) {
     // A rolled-back coordinator would reissue node numbers and epochs.
     if (folder.info.kind === 'coordinator') throw upgradeErrors('would-forget');
     assertNoBlockers(folder, change, await migration.filesAway(folder));
   }
-  if (copy.isOvertaken && !isUnderWay(migration, formatsOf(folder))) await copyStore(deps, change.from);
+  if (copy.isOvertaken && !isMigrationInProgress(migration, readFormatVersions(folder)))
+    await copyStore(deps, change.from);
   else await withStore(deps, async () => {});
   // Change the store id first, so that the old data never appears under the current id.
   if (copy.isOvertaken) folder.beginAnew(storeId, clock.now());
-  await putBack(folder, copy, progress);
+  await restoreRollbackCopy(folder, copy, progress);
   return done;
 }
 
 /** The migration that led to the folder's format. */
 function getLastMigration({ folder, migrations }: UpgradeDeps): Migration {
-  const found = formatsOf(folder).folder;
+  const found = readFormatVersions(folder).folder;
   const migration = migrations.find(({ to }) => to === found);
   if (migration === undefined) throw upgradeErrors('no-way-back', { folder: folder.path, found });
   return migration;
@@ -165,13 +172,13 @@ async function copyStore(deps: Required<UpgradeDeps>, format: number): Promise<v
   // Opening the store proves exclusive access and recovers from a crash. Closing seals it, so that the copy can be
   // verified.
   await withStore(deps, async () => {});
-  await takeCopy(deps.folder, format, deps.clock.now(), bytes(deps, 'copying the store'));
+  await createRollbackCopy(deps.folder, format, deps.clock.now(), bytes(deps, 'copying the store'));
 }
 
 async function withStore<T>({ folder, stores }: UpgradeDeps, work: (store: Store) => Promise<T>): Promise<T> {
   const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
-  stores.refuseDamaged(folder.file(STORE), { mustExist: boot > 0, tables: false });
-  const store = await stores.open(folder.file(STORE));
+  stores.refuseDamaged(folder.file(STORE_FOLDER_NAME), { mustExist: boot > 0, tables: false });
+  const store = await stores.open(folder.file(STORE_FOLDER_NAME));
   try {
     return await work(store);
   } finally {
@@ -179,7 +186,7 @@ async function withStore<T>({ folder, stores }: UpgradeDeps, work: (store: Store
   }
 }
 
-async function runSteps(deps: Required<UpgradeDeps>, store: Store, steps: readonly Step[], format: number) {
+async function runSteps(deps: Required<UpgradeDeps>, store: Store, steps: readonly MigrationStep[], format: number) {
   const { folder, clock, log, onProgress } = deps;
   for (const { doing, run } of steps) {
     const progress = (done: number, total: number) => onProgress({ doing, unit: 'steps', done, total });

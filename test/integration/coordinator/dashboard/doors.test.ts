@@ -1,7 +1,7 @@
 /** Who gets into the operator's page, over real HTTP. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { OPERATOR_COOKIE } from '../../../../coordinator/dashboard/guard.js';
-import { cookiesForNode } from '../../../../protocol/wire/http-proxy.js';
+import { stripNetworkCookies } from '../../../../protocol/wire/http-proxy.js';
 import { SimulatedNetwork } from '../../../support/simulated-network.js';
 
 describe("the operator's page at the network's address", () => {
@@ -35,7 +35,7 @@ describe("the operator's page at the network's address", () => {
   it('gives a narrow cookie that no node sees, once for each link', async () => {
     const { secret, setCookie, headers } = await signIn();
     expect(setCookie).toMatch(/; Path=\/operator\/api; HttpOnly; SameSite=Strict; Max-Age=604800; Secure$/);
-    expect(cookiesForNode(`a=b; ${headers.cookie}`)).toBe('a=b');
+    expect(stripNetworkCookies(`a=b; ${headers.cookie}`)).toBe('a=b');
     expect((await send('POST session', headers, { secret })).status).toBe(401);
     expect(
       (await send('GET events', { ...headers, cookie: `${OPERATOR_COOKIE}=other; ${headers.cookie}` })).status,

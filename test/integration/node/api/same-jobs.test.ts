@@ -1,6 +1,6 @@
 /** Jobs that were run before: found again by their inputs, and run again in their own place. */
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { ranAs } from '../../../../node/data/datasets/same-inputs.js';
+import { hasIdenticalInputs } from '../../../../node/data/datasets/same-inputs.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { collectionTools, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
@@ -103,8 +103,11 @@ it('what a job made is taken again when that is wanted, and only for the very sa
   expect(await takenFrom({ one: hda(await paste('b\n')) }, { use_cached_job: true })).toBeNull();
   const nothing = { get: () => undefined } as never;
   const [none, some] = [{ more: [] }, { more: [{ text: 'x' }] }];
-  expect([ranAs(nothing, { params: some }, none), ranAs(nothing, { params: none }, some)]).toEqual([false, false]);
-  expect(ranAs(nothing, { params: some }, some)).toBe(true);
+  expect([
+    hasIdenticalInputs(nothing, { params: some }, none),
+    hasIdenticalInputs(nothing, { params: none }, some),
+  ]).toEqual([false, false]);
+  expect(hasIdenticalInputs(nothing, { params: some }, some)).toBe(true);
 });
 
 it('a form for a failed job says whether it can be replaced, and the run that is to replace it names it', async () => {

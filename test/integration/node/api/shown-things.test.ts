@@ -1,6 +1,6 @@
 /** Pages and saved visualisations are shown to others as histories are: by link, to everybody, to users by name. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { FoldedView } from '../../../../protocol/log/view.js';
+import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -109,7 +109,7 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
 it.each(KINDS)('a page of the list of $path costs less than the whole', async ({ path, made }) => {
   const ana = await (await openTestApi()).user('ana');
   for (const title of ['one', 'two', 'three', 'four']) await ana.post(path, { ...made, title });
-  const get = vi.spyOn(FoldedView.prototype, 'get');
+  const get = vi.spyOn(MaterialisedAccountView.prototype, 'get');
   const looks = async (limit: number) => {
     get.mockClear();
     const found = (await ana.get(`${path}?sort_by=create_time&limit=${limit}`)).body as unknown as { title: string }[];

@@ -3,7 +3,7 @@ import { request } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Uploads } from '../../../../node/data/uploads/uploads.js';
-import { homeErrors } from '../../../../node/network/homes/home-errors.js';
+import { accountHomeErrors } from '../../../../node/network/homes/home-errors.js';
 import { blobErrors } from '../../../../protocol/blobs/errors.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -443,7 +443,7 @@ describe('when an account goes to another home, its uploads go with it', () => {
     await own.leave(account, never);
     const claimed = own.claim(account, session);
     await vi.waitFor(() => expect(asked).toEqual([account]), HANG_MS);
-    settle(homeErrors('moved'));
+    settle(accountHomeErrors('moved'));
     await expect(claimed).rejects.toMatchObject({ code: 'homes/moved' });
     const next = own.claim(account, session);
     await vi.waitFor(() => expect(asked).toHaveLength(2), HANG_MS);

@@ -6,14 +6,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { Collections } from '../../../../node/data/collections/collections.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { HandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { toolContext } from '../../../../node/jobs/submit/tool-context.js';
+import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
-import { settleHids } from '../../../../node/network/homes/settle.js';
+import { resolveHidCollisions } from '../../../../node/network/homes/hid-collisions.js';
 import { RequirementResolver } from '../../../../node/toolbox/requirements/requirements.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
-import { type DatasetRecord, hidOf, type JobRecord } from '../../../../protocol/account/records.js';
+import { type DatasetRecord, getHistoryItemNumber, type JobRecord } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
@@ -108,7 +108,7 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; outpu
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
   const tables = { table: () => undefined };
-  const context = toolContext(await world.view(), HISTORY, { blobs: world.blobs, tables });
+  const context = createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   const submitted = await world.jobs.submit(ANNA, plan.submissions, plan.implicit);
@@ -164,7 +164,7 @@ describe('a dataset that a tool cannot read', () => {
       hid: 3,
     });
     expect(view.nextHid(HISTORY)).toBe(4);
-    expect(settleHids(view, [HISTORY])).toEqual([]);
+    expect(resolveHidCollisions(view, [HISTORY])).toEqual([]);
 
     expect(await result('plain', { i: hda(dataset) })).toBe(READS);
     // The same bytes under another name are the same.
@@ -266,6 +266,6 @@ describe('a dataset that a tool cannot read', () => {
     expect(await world.ended(one?.job ?? '')).toMatchObject({ state: 'ok' });
     expect((await world.bytes(one?.output ?? '')).toString()).toBe(READS);
     expect(await conversions()).toHaveLength(1);
-    expect(hidOf((await conversions())[0]?.dataset as DatasetRecord)).toBe(3);
+    expect(getHistoryItemNumber((await conversions())[0]?.dataset as DatasetRecord)).toBe(3);
   });
 });

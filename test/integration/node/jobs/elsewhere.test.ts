@@ -1,15 +1,15 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { type HomeLine, noOtherHome } from '../../../../node/jobs/handover/outbox.js';
+import { type HomeNodeClient, standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
 import {
-  ASK_FIRST_MS,
-  ASK_LAST_MS,
-  Elsewhere,
-  type ElsewhereJob,
-  graceOf,
-  type JobWord,
-  type PeerWord,
-  peerGone,
-  UPLOAD_GRACES,
+  classifyPeerLiveness,
+  getReclaimGraceMs,
+  type PeerLivenessInfo,
+  REMOTE_JOB_POLL_INITIAL_MS,
+  REMOTE_JOB_POLL_MS_MAX,
+  type RemoteJob,
+  RemoteJobMonitor,
+  type RemoteJobStatus,
+  UPLOAD_GRACE_MULTIPLIER,
 } from '../../../../node/jobs/handover/remote-runs.js';
 import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -23,14 +23,14 @@ const DAY_MS = 86_400_000;
 
 class Words {
   readonly clock = new ManualClock();
-  readonly words = new Map<string, PeerWord>();
+  readonly words = new Map<string, PeerLivenessInfo>();
   registered = true;
   /** What node B answers about jobs; undefined: nothing. */
-  answer: JobWord | undefined = 'running';
+  answer: RemoteJobStatus | undefined = 'running';
   readonly asked: string[][] = [];
   private readonly listeners = new Set<() => void>();
 
-  say(word: PeerWord | undefined): void {
+  say(word: PeerLivenessInfo | undefined): void {
     if (word === undefined) this.words.delete('node-b');
     else this.words.set('node-b', word);
     this.tell();
@@ -40,14 +40,14 @@ class Words {
     for (const listener of this.listeners) listener();
   }
 
-  async ask(_peer: string, jobs: readonly { job: string }[]): Promise<Map<string, JobWord>> {
+  async ask(_peer: string, jobs: readonly { job: string }[]): Promise<Map<string, RemoteJobStatus>> {
     this.asked.push(jobs.map(({ job }) => job));
     const { answer } = this;
     if (answer === undefined) throw new Error('no answer');
     return new Map(jobs.map(({ job }) => [job, answer]));
   }
 
-  status(peer: string): PeerWord | undefined {
+  status(peer: string): PeerLivenessInfo | undefined {
     return this.words.get(peer);
   }
 
@@ -57,9 +57,9 @@ class Words {
   }
 }
 
-const there: PeerWord = { state: 'draining', routable: true, boot: 4 };
-const silent: PeerWord = { ...there, routable: false };
-const watches: Elsewhere[] = [];
+const there: PeerLivenessInfo = { state: 'draining', routable: true, boot: 4 };
+const silent: PeerLivenessInfo = { ...there, routable: false };
+const watches: RemoteJobMonitor[] = [];
 
 afterEach(async () => {
   for (const watch of watches.splice(0)) await watch.stop();
@@ -67,7 +67,7 @@ afterEach(async () => {
 });
 
 /** Node B ran a job, and node A became the account's home. */
-async function home(word: PeerWord | undefined = there) {
+async function home(word: PeerLivenessInfo | undefined = there) {
   const world = await (await World.create()).open();
   world.fake.slotCount = 0;
   const { job } = await world.submit('a');
@@ -82,7 +82,7 @@ async function home(word: PeerWord | undefined = there) {
 }
 
 /** Started, and its first look is over. */
-async function watching(world: World, words: Words): Promise<Elsewhere> {
+async function watching(world: World, words: Words): Promise<RemoteJobMonitor> {
   const deps = {
     jobs: world.jobs.across,
     ask: (...question: Parameters<Words['ask']>) => words.ask(...question),
@@ -91,7 +91,7 @@ async function watching(world: World, words: Words): Promise<Elsewhere> {
     clock: words.clock,
     logger: silentLogger,
   };
-  const watch = new Elsewhere(deps, { graceMs: GRACE_MS });
+  const watch = new RemoteJobMonitor(deps, { graceMs: GRACE_MS });
   watches.push(watch);
   await watch.start();
   await turn();
@@ -101,7 +101,7 @@ async function watching(world: World, words: Words): Promise<Elsewhere> {
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('whether a peer still runs what it ran', () => {
-  it.each<[string, PeerWord | undefined, number | undefined, 'there' | 'silent' | 'gone']>([
+  it.each<[string, PeerLivenessInfo | undefined, number | undefined, 'there' | 'silent' | 'gone']>([
     ['drains and answers', there, 4, 'there'],
     ['was not known by its boot', there, undefined, 'there'],
     ['does not answer', silent, 4, 'silent'],
@@ -111,12 +111,12 @@ describe('whether a peer still runs what it ran', () => {
     ['started again', { ...there, state: 'serving', boot: 5 }, 4, 'there'],
     ['is away for a while', { ...silent, awayUntil: 1 }, 4, 'silent'],
   ])('a peer that %s', (_case, word, boot, verdict) => {
-    expect(peerGone(word, boot)).toBe(verdict);
+    expect(classifyPeerLiveness(word, boot)).toBe(verdict);
   });
 });
 
 describe('a job at its former home', () => {
-  it.each<[string, PeerWord]>([
+  it.each<[string, PeerLivenessInfo]>([
     ['has drained', { ...there, state: 'drained', routable: false }],
     ['was revoked', { ...there, state: 'revoked' }],
   ])('starts again when that %s', async (_case, word) => {
@@ -138,7 +138,7 @@ describe('a job at its former home', () => {
     await world.fake.until(1);
   });
 
-  it.each<[string, Partial<ElsewhereJob>, boolean, number]>([
+  it.each<[string, Partial<RemoteJob>, boolean, number]>([
     ['has just begun', { startedAt: -1000 }, false, GRACE_MS],
     ['has run for two days', { startedAt: -2 * DAY_MS }, false, 2 * DAY_MS],
     ['has run for a month', { startedAt: -30 * DAY_MS }, false, 3 * DAY_MS],
@@ -148,7 +148,7 @@ describe('a job at its former home', () => {
     ['began by a clock that is ahead', { startedAt: 5000 }, false, GRACE_MS],
   ])('that %s has its grace', (_case, run, isExpected, ms) => {
     const job = { account: ANNA, job: 'j', peer: 'node-b', boot: 4, isUpload: false, ...run };
-    expect(graceOf(job, 0, GRACE_MS, isExpected)).toBe(ms);
+    expect(getReclaimGraceMs(job, 0, GRACE_MS, isExpected)).toBe(ms);
   });
 
   it('that has run for long is left at a silent node for as long again', async () => {
@@ -183,9 +183,9 @@ describe('a job at its former home', () => {
     words.say(there);
     words.answer = undefined;
     await watching(world, words);
-    for (let ms = 0; ms <= GRACE_MS; ms += ASK_FIRST_MS) {
+    for (let ms = 0; ms <= GRACE_MS; ms += REMOTE_JOB_POLL_INITIAL_MS) {
       expect(world.fake.given).toEqual([]);
-      words.clock.advance(ASK_FIRST_MS);
+      words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
       await turn();
     }
     await world.fake.until(1);
@@ -273,16 +273,16 @@ describe('a job at its former home', () => {
 
   it('is asked about soon, then less and less often, and again soon when there is one more', async () => {
     const { world, job, words, watch } = await home();
-    words.clock.advance(ASK_FIRST_MS - 1);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS - 1);
     await turn();
     expect(words.asked).toEqual([]);
     words.clock.advance(1);
     await turn();
     expect(words.asked).toEqual([[job]]);
     for (const { after, count } of [
-      { after: ASK_FIRST_MS, count: 2 },
-      { after: ASK_FIRST_MS, count: 2 },
-      { after: ASK_FIRST_MS, count: 3 },
+      { after: REMOTE_JOB_POLL_INITIAL_MS, count: 2 },
+      { after: REMOTE_JOB_POLL_INITIAL_MS, count: 2 },
+      { after: REMOTE_JOB_POLL_INITIAL_MS, count: 3 },
     ]) {
       words.clock.advance(after);
       await turn();
@@ -296,7 +296,7 @@ describe('a job at its former home', () => {
       }
     }
     const before = words.asked.length;
-    expect(before).toBeLessThan(3 + 10 + (10 * 3_600_000) / ASK_LAST_MS);
+    expect(before).toBeLessThan(3 + 10 + (10 * 3_600_000) / REMOTE_JOB_POLL_MS_MAX);
     expect(world.jobs.across.elsewhere()).toHaveLength(1);
     // No slot: it is cancelled before it could start.
     world.fake.slotCount = 0;
@@ -314,7 +314,7 @@ describe('a job at its former home', () => {
     await world.jobs.across.adopt(ANNA, new Map([job, second].map((id) => [id, { peer: 'node-b', boot: 4 }] as const)));
     watch.look();
     await turn();
-    words.clock.advance(ASK_FIRST_MS);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     await turn();
     expect(words.asked.slice(before)).toEqual([[job, second]]);
   });
@@ -322,11 +322,11 @@ describe('a job at its former home', () => {
   it('starts again when that node, which has not started anew, knows it no more', async () => {
     const { world, job, words } = await home();
     words.answer = 'finished';
-    words.clock.advance(ASK_FIRST_MS);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     await turn();
     expect(world.fake.given).toEqual([]);
     words.answer = 'unknown';
-    words.clock.advance(2 * ASK_FIRST_MS);
+    words.clock.advance(2 * REMOTE_JOB_POLL_INITIAL_MS);
     await world.fake.until(1);
     world.fake.finish(job);
     expect(await world.ended(job)).toMatchObject({ state: 'ok', epoch: 2, executor: 'node-a' });
@@ -403,11 +403,11 @@ describe('an upload whose bytes are at another node', () => {
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
     expect(await former.jobs.across.wordsOn(ANNA, [job])).toEqual(new Map([[job, 'running']]));
-    words.clock.advance(ASK_FIRST_MS);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     await turn();
     words.say(silent);
     await turn();
-    words.clock.advance((UPLOAD_GRACES - 1) * GRACE_MS);
+    words.clock.advance((UPLOAD_GRACE_MULTIPLIER - 1) * GRACE_MS);
     await turn();
     expect(words.asked).toEqual([[job]]);
     expect(world.jobs.across.elsewhere()).toMatchObject([{ job, peer: 'node-b', isUpload: true }]);
@@ -424,7 +424,7 @@ describe('an upload whose bytes are at another node', () => {
   it('ends with the cause when that knows them no more', async () => {
     const { world, job, words } = await upload();
     words.answer = 'unknown';
-    words.clock.advance(ASK_FIRST_MS);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     const { state, message } = await world.ended(job);
     expect(state).toBe('error');
     expect(message).toMatch(/^The uploaded bytes cannot be had any more: .*knows nothing of it any more\. Upload/);
@@ -437,7 +437,7 @@ describe('an upload whose bytes are at another node', () => {
     // The second home is gone before anybody else has its word, and node B has delivered its outcome.
     const { world: third, words } = await takeOver(former, 'node-c', 3);
     words.answer = 'unknown';
-    words.clock.advance(ASK_FIRST_MS);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     expect(await third.ended(job)).toMatchObject({ state: 'error' });
     await merge(second, third);
     expect((await third.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', executor: 'node-b' });
@@ -465,9 +465,9 @@ describe('an upload whose bytes are at another node', () => {
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
     let home = second;
-    const deliver: HomeLine['deliver'] = (account, outcome, signal) =>
+    const deliver: HomeNodeClient['deliver'] = (account, outcome, signal) =>
       home.jobs.across.acceptOutcome(account, outcome, 'node-b', signal);
-    former.deps = { home: { ...noOtherHome, deliver } };
+    former.deps = { home: { ...standaloneHomeNodeClient, deliver } };
     await former.close();
     await former.open();
     former.fake.grow(1);
@@ -491,9 +491,9 @@ describe('an upload whose bytes are at another node', () => {
     const { former, world: second, job } = await upload();
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
-    const deliver: HomeLine['deliver'] = (account, outcome, signal) =>
+    const deliver: HomeNodeClient['deliver'] = (account, outcome, signal) =>
       second.jobs.across.acceptOutcome(account, outcome, 'node-b', signal);
-    former.deps = { home: { ...noOtherHome, deliver } };
+    former.deps = { home: { ...standaloneHomeNodeClient, deliver } };
     await former.close();
     await former.open();
     former.fake.grow(1);
@@ -510,7 +510,7 @@ describe('an upload whose bytes are at another node', () => {
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
     words.answer = 'unknown';
-    words.clock.advance(ASK_FIRST_MS);
+    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     await world.ended(job);
     await merge(world, former);
     await former.close();

@@ -1,28 +1,28 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type { Claim, JobLimit } from '../../../../node/jobs/destination.js';
-import { FairShare, type Queued } from '../../../../node/jobs/queue/fair-share.js';
+import type { JobLimit, SchedulingPolicy } from '../../../../node/jobs/destination.js';
+import { FairShareQueue, type QueuedJob } from '../../../../node/jobs/queue/fair-share.js';
 import { SortedSet } from '../../../../node/jobs/queue/sorted-set.js';
 
 const LANES = ['local', 'upload'];
 const SEEDED = { seed: 13, numRuns: 150 };
 const limit = (key: string, max: number): JobLimit => ({ key, max, say: `${max} of ${key}` });
-type More = Partial<Claim> & Pick<Queued, 'lane' | 'cost'>;
+type More = Partial<SchedulingPolicy> & Pick<QueuedJob, 'lane' | 'cost'>;
 
-class Queue extends FairShare<Queued> {
+class Queue extends FairShareQueue<QueuedJob> {
   private orders = 0;
 
-  add(account: string, count = 1, { lane, cost, ...more }: More = {}): Queued {
+  add(account: string, count = 1, { lane, cost, ...more }: More = {}): QueuedJob {
     const claim = { priority: 0, weight: 1, limits: [], ...more };
-    let item: Queued | undefined;
+    let item: QueuedJob | undefined;
     for (let made = 0; made < count; made++) {
       item = { account, job: `job${++this.orders}`, order: this.orders, lane, cost, claim };
       this.push(item);
     }
-    return item as Queued;
+    return item as QueuedJob;
   }
 
-  start(lanes = LANES): Queued | undefined {
+  start(lanes = LANES): QueuedJob | undefined {
     const item = this.peek(lanes);
     if (item && this.takeOut(item)) this.occupy(item);
     return item;
@@ -42,9 +42,9 @@ describe('fair shares', () => {
   it('go round like a plain list of accounts when nothing is claimed, and every place is exact', () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(40)), { maxLength: 120, size: 'max' });
     const check = (list: [number, number][]) => {
-      const queue = new FairShare<Queued>();
-      let round: Queued[][] = [];
-      const take = (fits: (item: Queued) => boolean) => {
+      const queue = new FairShareQueue<QueuedJob>();
+      let round: QueuedJob[][] = [];
+      const take = (fits: (item: QueuedJob) => boolean) => {
         const line = round.find((one) => one.some(fits));
         const item = line?.splice(line.findIndex(fits), 1)[0];
         if (line) round = [...round.filter((one) => one !== line), line].filter((one) => one.length > 0);
@@ -61,11 +61,11 @@ describe('fair shares', () => {
           queue.remove(`job${pick}`);
           round = round.map((one) => one.filter(({ order }) => order !== pick)).filter((one) => one.length > 0);
         } else {
-          const fits = (item: Queued) => what > 7 || item.order % 4 === pick % 4;
+          const fits = (item: QueuedJob) => what > 7 || item.order % 4 === pick % 4;
           expect(queue.take(fits)).toBe(take(fits));
         }
       });
-      const rest = round.flat().map(() => take(() => true) as Queued);
+      const rest = round.flat().map(() => take(() => true) as QueuedJob);
       expect(rest.map(({ job }) => queue.position(job))).toEqual(rest.map((_, index) => index + 1));
     };
     fc.assert(fc.property(steps, check), SEEDED);
@@ -218,7 +218,7 @@ describe('limits', () => {
     const same = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       // The second queue is told of no limits, and is asked for the first job that the test finds free.
       const [queue, plain] = [new Queue(), new Queue()];
-      const running: Queued[] = [];
+      const running: QueuedJob[] = [];
       const limitsOf = new Map<string, JobLimit[]>();
       const isFull = ({ key, max }: JobLimit) =>
         running.filter(({ job }) => limitsOf.get(job)?.some((one) => one.key === key)).length >= max;
@@ -253,7 +253,7 @@ describe('the cost of the queue', () => {
       queue.add(`user${user}`, 40, { group, limits: [own, tool, site] });
       queue.add(`user${user}`, 40, { group, limits: [own, site] });
     }
-    const running: Queued[] = [];
+    const running: QueuedJob[] = [];
     const work = (rounds: number) => {
       for (let round = 0; round < rounds; round++) {
         for (let item = queue.start(); item; item = queue.start()) running.push(item);

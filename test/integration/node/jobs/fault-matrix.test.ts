@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { processesOf } from '../../../../node/jobs/handler/process-sweep.js';
-import { readMarks, stateFile } from '../../../../node/jobs/handler/run-state.js';
+import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
+import { readRunMarkers, runStateFile } from '../../../../node/jobs/handler/run-state.js';
 import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
@@ -41,8 +41,8 @@ async function endsOnce({ job, output }: { job: string; output: string }, attemp
   expect(readdirSync(node.file('jobs'))).toEqual(['spool']);
 }
 
-const supervisor = (job: string) => Number(readFileSync(stateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
-const done = (job: string) => looked(() => readMarks(node.folderOf(job)).isDone);
+const supervisor = (job: string) => Number(readFileSync(runStateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
+const done = (job: string) => looked(() => readRunMarkers(node.folderOf(job)).isDone);
 
 describe('a handler that is killed', () => {
   it('before the start costs an attempt, and the tool runs once', async () => {
@@ -178,8 +178,8 @@ describe('a node', () => {
     node.killHandler('SIGSTOP');
     node.letGo();
     await done(job.job);
-    await looked(() => processesOf(node.folderOf(job.job)).length === 0);
-    const file = stateFile(node.folderOf(job.job), 'run.json');
+    await looked(() => findRunProcesses(node.folderOf(job.job)).length === 0);
+    const file = runStateFile(node.folderOf(job.job), 'run.json');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), machineBoot: 'an earlier one' }));
     // The supervisor dies first: if it outlived its handler, it would sync the outputs.
     const pid = supervisor(job.job);
@@ -208,7 +208,7 @@ describe('a run whose supervisor', () => {
   it.each(['SIGKILL', 'SIGTERM'] as const)('gets %s loses all its processes and is started again', async (signal) => {
     await node.start();
     const job = await begun();
-    await looked(() => readMarks(node.folderOf(job.job)).group);
+    await looked(() => readRunMarkers(node.folderOf(job.job)).group);
     process.kill(supervisor(job.job), signal);
     await node.started(2);
     await gone(job.pid);

@@ -7,11 +7,11 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Datatypes } from '../../../../node/formats/datatypes/datatypes.js';
-import { RoomLacking } from '../../../../node/jobs/room.js';
-import type { RunFetch } from '../../../../node/jobs/run-spec.js';
-import { fetchItem } from '../../../../node/jobs/upload/fetch.js';
-import { TextLines } from '../../../../node/jobs/upload/text-lines.js';
-import type { FetchOptions } from '../../../../node/jobs/upload/unpack-upload.js';
+import { InsufficientSpaceError } from '../../../../node/jobs/disk-space.js';
+import type { UploadRunItem } from '../../../../node/jobs/run-spec.js';
+import { convertUploadedFile } from '../../../../node/jobs/upload/fetch.js';
+import { LineNormalizer } from '../../../../node/jobs/upload/text-lines.js';
+import type { UploadSizeOptions } from '../../../../node/jobs/upload/unpack-upload.js';
 import { zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
@@ -26,14 +26,14 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 async function fetched(
   bytes: Uint8Array | string,
-  options: Partial<RunFetch> & { extension?: string; bytesMax?: number; datatypes?: Datatypes } & Partial<
-      Pick<FetchOptions, 'spaceAt'>
+  options: Partial<UploadRunItem> & { extension?: string; bytesMax?: number; datatypes?: Datatypes } & Partial<
+      Pick<UploadSizeOptions, 'spaceAt'>
     > = {},
 ) {
   const source = join(folder, 'source');
   const file = join(folder, 'dataset.dat');
   writeFileSync(source, bytes);
-  const result = await fetchItem(
+  const result = await convertUploadedFile(
     { datatypes: options.datatypes ?? new FakeDatatypes() },
     {
       name: 'my file',
@@ -63,7 +63,7 @@ function brought(bytes: Uint8Array | string, options: Parameters<typeof fetched>
 async function convert(chunks: string[], how: { posix: boolean; tabs: boolean }): Promise<string> {
   const out: Buffer[] = [];
   const source = Readable.from(chunks.filter((chunk) => chunk !== '').map((chunk) => Buffer.from(chunk)));
-  for await (const chunk of source.pipe(new TextLines(how))) out.push(chunk as Buffer);
+  for await (const chunk of source.pipe(new LineNormalizer(how))) out.push(chunk as Buffer);
   return Buffer.concat(out).toString('utf8');
 }
 
@@ -88,9 +88,9 @@ describe('an uploaded file', () => {
     const spaceAt = async () => ({ freeBytes: looks++ < 2 ? 20 * 2 ** 20 : 0, diskBytes: 2 ** 30 });
     const options = { bytesMax: 2 ** 30, spaceAt };
     const lacking = await fetched(packed, options).catch((error: unknown) => error);
-    expect(lacking).toBeInstanceOf(RoomLacking);
-    expect((lacking as RoomLacking).neededBytes).toBeGreaterThan(size);
-    expect((lacking as RoomLacking).neededBytes).toBeLessThan(size * 1.5);
+    expect(lacking).toBeInstanceOf(InsufficientSpaceError);
+    expect((lacking as InsufficientSpaceError).neededBytes).toBeGreaterThan(size);
+    expect((lacking as InsufficientSpaceError).neededBytes).toBeLessThan(size * 1.5);
     expect(readdirSync(folder)).toEqual(['source']);
   });
 

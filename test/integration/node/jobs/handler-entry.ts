@@ -1,9 +1,9 @@
 /** A handler process with simple datatypes, for tests. */
 import { existsSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Handler } from '../../../../node/jobs/handler/handler.js';
-import { processChannel } from '../../../../node/jobs/handler/handler-channel.js';
-import { jobPath } from '../../../../node/toolbox/requirements/job-path.js';
+import { JobHandler } from '../../../../node/jobs/handler/handler.js';
+import { createIpcChannel } from '../../../../node/jobs/handler/handler-channel.js';
+import { getJobSearchPath } from '../../../../node/toolbox/requirements/job-path.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
@@ -18,7 +18,11 @@ class Stalling extends FakeDatatypes {
   }
 }
 
-new Handler(
-  { channel: processChannel(silentLogger), clock: systemClock, datatypes: new Stalling(), log: silentLogger },
-  { heartbeatMs: Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS), path: jobPath(), slurmConf: process.env.SLURM_CONF },
+new JobHandler(
+  { channel: createIpcChannel(silentLogger), clock: systemClock, datatypes: new Stalling(), log: silentLogger },
+  {
+    heartbeatMs: Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS),
+    path: getJobSearchPath(),
+    slurmConf: process.env.SLURM_CONF,
+  },
 ).start();

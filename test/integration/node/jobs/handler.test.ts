@@ -15,14 +15,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { Handler } from '../../../../node/jobs/handler/handler.js';
+import { JobHandler } from '../../../../node/jobs/handler/handler.js';
 import {
-  type FromHandler,
+  getRunFolderPaths,
+  type MessageFromHandler,
+  type MessageToHandler,
   type RunResult,
   type RunSpec,
-  type RunWork,
-  runPaths,
-  type ToHandler,
+  type RunWorkload,
 } from '../../../../node/jobs/run-spec.js';
 import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -30,7 +30,7 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
 let root: string;
 let folder: string;
-let tell: (message: ToHandler) => void;
+let tell: (message: MessageToHandler) => void;
 let close: () => void;
 let finished: Promise<RunResult>;
 let waiting: Promise<void>;
@@ -47,7 +47,7 @@ beforeEach(() => {
   });
   finished = new Promise((resolve) => {
     const channel = {
-      send: (message: FromHandler) => {
+      send: (message: MessageFromHandler) => {
         if (message.type === 'finished') resolve(message.result);
         if (message.type === 'waiting') waits();
       },
@@ -58,7 +58,7 @@ beforeEach(() => {
         close = listener;
       },
     };
-    new Handler(
+    new JobHandler(
       {
         channel,
         clock: systemClock,
@@ -78,21 +78,21 @@ afterEach(() => {
 
 const output = (id: string, more: object = {}) => ({
   name: `out${id}`,
-  file: join(runPaths(folder).outputs, `dataset_0${id}.dat`),
+  file: join(getRunFolderPaths(folder).outputs, `dataset_0${id}.dat`),
   extension: 'txt',
   ...more,
 });
 
-function specOf(work: RunWork): RunSpec {
+function specOf(work: RunWorkload): RunSpec {
   const limits = { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 5000, fetchBytesMax: 2 ** 20 };
   return { job: 'j', attempt: 1, folder, work, limits, cores: 1, memoryMb: 100 };
 }
 
-function give(work: RunWork): void {
+function give(work: RunWorkload): void {
   tell({ type: 'run', spec: specOf(work) });
 }
 
-const command = (script: string, more: Partial<Extract<RunWork, { kind: 'command' }>> = {}): RunWork => ({
+const command = (script: string, more: Partial<Extract<RunWorkload, { kind: 'command' }>> = {}): RunWorkload => ({
   kind: 'command',
   command: { script, configFiles: [], environment: {}, failureRules: [] },
   outputs: [],
@@ -119,7 +119,7 @@ describe('a run that is prepared while its start is synced', () => {
     const spec = specOf(command('ls'));
     tell({ type: 'prepare', spec });
     expect(readdirSync(`${folder}.run`)).toEqual([]);
-    writeFileSync(join(runPaths(folder).working, 'kept'), '');
+    writeFileSync(join(getRunFolderPaths(folder).working, 'kept'), '');
     tell({ type: 'run', spec, isPrepared: true });
     expect(await finished).toMatchObject({ state: 'ok', stdout: { head: 'kept\n' } });
   });
@@ -245,14 +245,14 @@ describe('an output whose file was found', () => {
     const [extra, ...others] = outputs[0]?.extra ?? [];
     expect([extra?.path, others]).toEqual(['in/x.png', []]);
     expect(readFileSync(extra?.file ?? '', 'utf8')).toBe('x\n');
-    expect(extra?.file.startsWith(`${runPaths(folder).outputs}/`)).toBe(true);
+    expect(extra?.file.startsWith(`${getRunFolderPaths(folder).outputs}/`)).toBe(true);
   });
 
   it('is never written through a link that the tool left among the outputs', async () => {
     const outside = join(root, 'outside');
     mkdirSync(outside);
     const said = { out1: { datasets: [{ filename: 'a', extra_files: 'd' }] } };
-    const { outputs } = runPaths(folder);
+    const { outputs } = getRunFolderPaths(folder);
     const script = `echo a > a; mkdir d; echo theirs > d/file; echo '${JSON.stringify(said)}' > galaxy.json
       mkdir -p ${outputs}/found; ln -s ${outside} ${outputs}/found/0_files; ln -s ${outside} ${outputs}/found/1_files`;
     give(command(script, { outputs: [output('1', { discover: [rule('a')] })] }));
@@ -265,7 +265,7 @@ describe('an output whose file was found', () => {
   it('has nothing taken from a folder of outputs that the tool replaced by a link', async () => {
     const outside = join(root, 'outside');
     mkdirSync(outside);
-    const { outputs } = runPaths(folder);
+    const { outputs } = getRunFolderPaths(folder);
     give(
       command(`echo a > a; rm -r ${outputs}; ln -s ${outside} ${outputs}`, {
         outputs: [output('1', { discover: [rule('a')] })],
@@ -287,7 +287,7 @@ describe('programs that could not be set up', () => {
     const { state, message, stderr } = await finished;
     expect(state).toBe('error');
     expect(message).toBe('The programs of this tool could not be set up on this node: no module samtools.');
-    expect(stderr.file).toBe(runPaths(folder).stderr);
+    expect(stderr.file).toBe(getRunFolderPaths(folder).stderr);
   });
 });
 

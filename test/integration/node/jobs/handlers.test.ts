@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { HandlerPool, type HandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
-import { processesOf } from '../../../../node/jobs/handler/process-sweep.js';
-import type { FetchItem } from '../../../../node/jobs/job.js';
-import { contentOf } from '../../../../protocol/account/records.js';
+import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
+import type { UploadJobItem } from '../../../../node/jobs/job.js';
+import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { compileEntry } from '../../../fixtures/compile.js';
@@ -110,7 +110,7 @@ describe('a job', () => {
     });
     const view = await world.view();
     const record = view.get('dataset', output);
-    expect(record && contentOf(view, record)).toMatchObject({
+    expect(record && getDatasetContent(view, record)).toMatchObject({
       state: 'error',
       info: 'Fatal error: Exit code 3 ()\nwhy\n',
     });
@@ -166,7 +166,7 @@ describe('cancelling a running job', () => {
     expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
     await gone(inner);
     await gone(outer);
-    expect(processesOf(join(world.folder, 'jobs'))).toEqual([]);
+    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
   });
 });
 
@@ -184,7 +184,7 @@ describe('handlers that cannot start', () => {
 });
 
 describe('an upload', () => {
-  async function upload(item: Partial<FetchItem> & { bytes?: Uint8Array | string; file?: string }) {
+  async function upload(item: Partial<UploadJobItem> & { bytes?: Uint8Array | string; file?: string }) {
     const { bytes, file = 'upload', ...rest } = item;
     const path = join(world.folder, file);
     if (bytes !== undefined) writeFileSync(path, bytes);
@@ -289,7 +289,7 @@ describe('several jobs at once', () => {
   });
 });
 
-function plainItem(extension: string): FetchItem {
+function plainItem(extension: string): UploadJobItem {
   return {
     name: 'file name',
     extension,

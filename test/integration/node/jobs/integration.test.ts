@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Collections } from '../../../../node/data/collections/collections.js';
-import { datasetFacts } from '../../../../node/data/datasets/facts.js';
+import { getDatasetInfo } from '../../../../node/data/datasets/item-info.js';
 import type { HandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { toolContext } from '../../../../node/jobs/submit/tool-context.js';
+import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables, type DataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
@@ -142,7 +142,7 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; datas
     toolbox,
     tool,
     inputs,
-    toolContext(await world.view(), HISTORY, { blobs: world.blobs, tables }),
+    createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables }),
   );
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   const [submitted] = await world.jobs.submit(ANNA, plan.submissions);
@@ -152,7 +152,7 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; datas
 async function runAll(id: string, inputs: JsonObject) {
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
-  const context = toolContext(await world.view(), HISTORY, { blobs: world.blobs, tables });
+  const context = createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   return world.jobs.submit(ANNA, plan.submissions, plan.implicit);
@@ -229,7 +229,7 @@ describe('the job side on its real parts', () => {
     await world.ended(job);
     const stateOf = async () => {
       const view = await world.view();
-      return datasetFacts(view, view.get('dataset', dataset) as DatasetRecord, idle).state;
+      return getDatasetInfo(view, view.get('dataset', dataset) as DatasetRecord, idle).state;
     };
     expect(await stateOf()).toBe('deferred');
     const early = await run('cat1', { input1: { src: 'hda', id: dataset } });

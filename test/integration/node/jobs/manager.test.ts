@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { noOtherHome } from '../../../../node/jobs/handover/outbox.js';
-import type { FetchSubmission } from '../../../../node/jobs/job.js';
+import { standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
+import type { UploadJobSubmission } from '../../../../node/jobs/job.js';
 import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
-import { RUN_MARKER, type RunSpec, runPaths } from '../../../../node/jobs/run-spec.js';
+import { getRunFolderPaths, RUN_MARKER_VARIABLE, type RunSpec } from '../../../../node/jobs/run-spec.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
-import { contentOf } from '../../../../protocol/account/records.js';
+import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { blobErrors } from '../../../../protocol/blobs/errors.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import { gone } from '../../../fixtures/node/jobs/processes.js';
@@ -236,7 +236,7 @@ describe('on a full disk', () => {
     await world.fake.until(1);
     const [spec] = world.fake.given;
     if (spec?.work.kind !== 'command') throw new Error('not a command');
-    mkdirSync(runPaths(spec.folder).outputs, { recursive: true });
+    mkdirSync(getRunFolderPaths(spec.folder).outputs, { recursive: true });
     const results = spec.work.outputs.map(({ name, file }) => {
       writeFileSync(file, `bytes of ${name}`);
       return { ...errorOutput(), name, file, state: 'ok' as const };
@@ -418,7 +418,7 @@ describe('waiting for inputs', () => {
     await world.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
     const view = await world.view();
     const record = view.get('dataset', output);
-    expect(record && contentOf(view, record)?.size).toBe(ref.size);
+    expect(record && getDatasetContent(view, record)?.size).toBe(ref.size);
   }
 });
 
@@ -494,7 +494,7 @@ describe('crashes', () => {
     await world.close();
     const folder = join(world.folder, 'jobs', '00000000000000ee-1');
     mkdirSync(folder);
-    const left = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore', env: { [RUN_MARKER]: folder } });
+    const left = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore', env: { [RUN_MARKER_VARIABLE]: folder } });
     await once(left, 'spawn');
     world.executor = new FakeExecutor();
     await world.open();
@@ -678,7 +678,7 @@ describe('homes', () => {
     });
     world.deps = {
       home: {
-        ...noOtherHome,
+        ...standaloneHomeNodeClient,
         deliver: async (account, outcome) => {
           delivered.push([account, outcome]);
           if (delivered.length < 2) throw new Error('the home is away');
@@ -776,7 +776,7 @@ describe('a drain', () => {
   });
 });
 
-function upload(text: string): FetchSubmission {
+function upload(text: string): UploadJobSubmission {
   const wishes = { genomeBuild: '?', toPosixLines: false, spaceToTab: false, autoDecompress: false, tags: [] };
   const item = { source: { kind: 'text' as const, text }, name: text, extension: 'txt', ...wishes };
   return { history: HISTORY, tool: '__DATA_FETCH__', items: [item] };

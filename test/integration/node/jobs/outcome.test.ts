@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { clip, fitOutcome, jsonBytes } from '../../../../node/data/datasets/outcome-size.js';
-import { fromRun, type RunFacts } from '../../../../node/jobs/outputs/outcome.js';
+import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../../../node/data/datasets/outcome-size.js';
+import { buildOutcomeFromRun, type RunOutcomeDetails } from '../../../../node/jobs/outputs/outcome.js';
 import type { RunResult } from '../../../../node/jobs/run-spec.js';
 import { entrySchemas, type JobOutcome } from '../../../../protocol/account/entries.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../protocol/wire/limits.js';
 
 const base = { id: '00000000000000c1', epoch: 1, attempt: 1, executor: 'node-a', endedAt: 5 };
 
-const facts = (outputs: number, names: string): RunFacts => ({
+const facts = (outputs: number, names: string): RunOutcomeDetails => ({
   commandLine: names.repeat(100),
   cores: 1,
   memoryMb: 1000,
@@ -47,8 +47,8 @@ describe('an outcome', () => {
     );
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), text, (count, words) => {
-        const outcome = fromRun(base, result(count, words), facts(count, words));
-        expect(jsonBytes(outcome)).toBeLessThanOrEqual(ENTRY_PAYLOAD_BYTES_MAX);
+        const outcome = buildOutcomeFromRun(base, result(count, words), facts(count, words));
+        expect(getJsonByteLength(outcome)).toBeLessThanOrEqual(ENTRY_PAYLOAD_BYTES_MAX);
         expect(entrySchemas['job.outcome'].safeParse(outcome).error).toBeUndefined();
         for (let index = 0; index < count; index++) {
           expect(outcome.outputs[`output${index}`]).toMatchObject({
@@ -64,14 +64,14 @@ describe('an outcome', () => {
   });
 
   it('that fits is left as it is', () => {
-    const outcome = fromRun(base, result(2, 'short'), facts(2, 'name')) satisfies JobOutcome;
+    const outcome = buildOutcomeFromRun(base, result(2, 'short'), facts(2, 'name')) satisfies JobOutcome;
     expect(outcome).toMatchObject({ stdout: 'short', inputBlobs: expect.anything() });
-    expect(fitOutcome(outcome)).toBe(outcome);
+    expect(shrinkOutcomeToFit(outcome)).toBe(outcome);
   });
 
   it('of a failed run has its outputs in error, with the reason and what they hold', () => {
     const ofTool = { ...facts(1, 'name'), createdFrom: new Map<string, string>() };
-    const outcome = fromRun(base, { ...result(1, 'words'), state: 'error', exitCode: 2 }, ofTool);
+    const outcome = buildOutcomeFromRun(base, { ...result(1, 'words'), state: 'error', exitCode: 2 }, ofTool);
     expect(outcome).toMatchObject({ state: 'error', exitCode: 2 });
     expect(outcome.outputs.output0).toMatchObject({ state: 'error', info: 'words\nwords', files: [{ size: 0 }] });
   });
@@ -83,12 +83,12 @@ describe('an outcome', () => {
       state: 'error' as const,
       info: `reason ${index}`,
     }));
-    const outcome = fromRun(base, { ...run, outputs, state: 'error' }, facts(2, 'name'));
+    const outcome = buildOutcomeFromRun(base, { ...run, outputs, state: 'error' }, facts(2, 'name'));
     expect([outcome.outputs.output0?.info, outcome.outputs.output1?.info]).toEqual(['reason 0', 'reason 1']);
   });
 
   it('is never cut within a character', () => {
-    expect(clip('a😀', 2)).toBe('a');
-    expect(clip('a😀', 3)).toBe('a😀');
+    expect(clipText('a😀', 2)).toBe('a');
+    expect(clipText('a😀', 3)).toBe('a😀');
   });
 });

@@ -5,15 +5,15 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { HandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { processesOf } from '../../../../node/jobs/handler/process-sweep.js';
-import { runPaths } from '../../../../node/jobs/run-spec.js';
-import { canSealUsers } from '../../../../node/jobs/runners/sandbox-program.js';
-import { ProgramStock } from '../../../../node/toolbox/requirements/program-stock.js';
+import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
+import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
+import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
 import {
-  type ContainerChoice,
   type RequirementOptions,
   RequirementResolver,
+  type ToolContainerConfig,
 } from '../../../../node/toolbox/requirements/requirements.js';
+import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -60,7 +60,7 @@ async function open(wrapper: Wrapper, options: Partial<RequirementOptions> = {})
     <outputs><data name="out" format="txt"/></outputs></tool>`,
   );
   const settings = { path: process.env.PATH ?? '', environment: null, container: null, ...options };
-  const stock = new ProgramStock({ clock: systemClock, log: silentLogger }, settings);
+  const stock = new SoftwareInventory({ clock: systemClock, log: silentLogger }, settings);
   await stock.look();
   const programs = new RequirementResolver({ clock: { monotonic: () => now }, stock }, settings);
   const toolbox = await createToolbox(
@@ -104,7 +104,7 @@ async function submit(input?: string): Promise<{ job: string; out: string }> {
 
 /** The tool's own first process is there. Nothing tells of it: this looks until it is. */
 async function entered(job: string, attempt: number): Promise<void> {
-  const { entered: mark } = runPaths(join(world.folder, 'jobs', `${job}-${attempt}`));
+  const { entered: mark } = getRunFolderPaths(join(world.folder, 'jobs', `${job}-${attempt}`));
   while (!existsSync(mark)) await sleep(systemClock, 10);
 }
 
@@ -272,15 +272,15 @@ describe('a tool in the sandbox', () => {
     const { job } = await submit();
     await entered(job, 1);
     // In the middle of an exec a process has no environment to be known by.
-    while (processesOf(join(world.folder, 'jobs')).length < 2) await sleep(systemClock, 10);
+    while (findRunProcesses(join(world.folder, 'jobs')).length < 2) await sleep(systemClock, 10);
     await world.jobs.cancel(ANNA, job);
     expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
-    expect(processesOf(join(world.folder, 'jobs'))).toEqual([]);
+    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
   });
 
   itWith('bwrap')('can make no user namespace where the program can forbid it', async () => {
     await open({ confined: true, command: "(unshare --user true && echo made || echo refused) > '$out' 2>/dev/null" });
-    expect((await run()).text).toBe(canSealUsers(process.env.PATH ?? '') ? 'refused\n' : 'made\n');
+    expect((await run()).text).toBe(canDisableUserNamespaces(process.env.PATH ?? '') ? 'refused\n' : 'made\n');
   });
 
   itWith('bwrap', 'samtools')('has the index of what it left made in there too', async () => {
@@ -354,14 +354,14 @@ exec bwrap "$@"`);
 
 describe('a tool whose package is in a folder of images', () => {
   /** The highest build is a link to an unpacked folder, as CVMFS may have it. */
-  async function inApptainer(wrapper: Wrapper, choice: Partial<ContainerChoice> = {}): Promise<void> {
+  async function inApptainer(wrapper: Wrapper, choice: Partial<ToolContainerConfig> = {}): Promise<void> {
     const [folder, root] = [join(world.folder, 'all'), join(world.folder, 'unpacked')];
     unpackImage(root);
     program(join(root, 'bin', 'galaxy-test-aligner'), 'tr a-z A-Z');
     mkdirSync(folder);
     writeFileSync(join(folder, 'galaxy-test-aligner:1.2--h9_2'), 'no image');
     symlinkSync(root, join(folder, 'galaxy-test-aligner:1.2--h1_10'));
-    const container: ContainerChoice = {
+    const container: ToolContainerConfig = {
       engine: 'apptainer',
       folder,
       images: {},
@@ -465,9 +465,9 @@ describe('a tool in a container', () => {
     podman = undefined;
   });
 
-  async function inPodman(wrapper: Wrapper, choice: Partial<ContainerChoice> = {}): Promise<TestPodman> {
+  async function inPodman(wrapper: Wrapper, choice: Partial<ToolContainerConfig> = {}): Promise<TestPodman> {
     podman = await openPodman(join(world.folder, 'podman'));
-    const container: ContainerChoice = {
+    const container: ToolContainerConfig = {
       engine: 'podman',
       images: {},
       readable: [],
@@ -483,7 +483,7 @@ describe('a tool in a container', () => {
   itWith('podman', 'busybox')('runs in the image of BioContainers that the engine has for its package', async () => {
     podman = await openPodman(join(world.folder, 'podman'));
     await podman.tag('quay.io/biocontainers/galaxy-test-aligner:1.2--h1_0');
-    const container: ContainerChoice = { engine: 'podman', images: {}, readable: [], network: false, limits: true };
+    const container: ToolContainerConfig = { engine: 'podman', images: {}, readable: [], network: false, limits: true };
     await open(
       { command: "ls /bin/busybox /usr > '$out' 2>&1 || true", requirements: PACKAGE },
       { container, engineEnvironment: podman.environment },
@@ -548,7 +548,7 @@ describe('a tool in a container', () => {
     expect(await opened.containers()).toHaveLength(1);
     await world.jobs.cancel(ANNA, job);
     expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
-    expect(processesOf(join(world.folder, 'jobs'))).toEqual([]);
+    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
     expect(await opened.containers()).toEqual([]);
   });
 
@@ -562,7 +562,7 @@ describe('a tool in a container', () => {
     process.kill(Number(supervisor), 'SIGKILL');
     expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
     expect((await world.bytes(out)).toString()).toBe(`${join(world.folder, 'jobs', `${job}-2`, 'home')}\n`);
-    expect(processesOf(join(world.folder, 'jobs'))).toEqual([]);
+    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
     expect((await opened.containers()).filter((name) => name.includes('-2-'))).toEqual([]);
   });
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
-import { Slurm, sbatchArguments } from '../../../../node/jobs/runners/slurm.js';
+import { SlurmBatchSystem, sbatchArguments } from '../../../../node/jobs/runners/slurm.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { gone } from '../../../fixtures/node/jobs/processes.js';
 import { ANNA, type World } from '../../../fixtures/node/jobs/world.js';
@@ -99,7 +99,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
 
 describe('the words of Slurm', () => {
   const answering = (exitCode: number | null, stdout: string, said = '') =>
-    new Slurm(async () => ({ exitCode, stdout, said }));
+    new SlurmBatchSystem(async () => ({ exitCode, stdout, said }));
   const job = { name: 'n', script: '/s', messages: '/100%/m', cores: 2, memoryMb: 10, gpus: 1, walltimeMs: 61_000 };
 
   it("are what a job needs, the administrator's, and last what the node depends on", () => {

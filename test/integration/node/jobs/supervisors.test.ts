@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ActiveRun } from '../../../../node/jobs/handler/active-run.js';
-import { followRun } from '../../../../node/jobs/handler/follow-run.js';
-import { environmentOf, makeToolFolder } from '../../../../node/jobs/handler/run-environment.js';
-import { keepRun, readMarks, stateFile } from '../../../../node/jobs/handler/run-state.js';
-import { type RunLimits, type RunSpec, runPaths } from '../../../../node/jobs/run-spec.js';
-import { bashOfThisMachine } from '../../../../node/jobs/runners/shells.js';
-import type { CommandWork } from '../../../../node/jobs/runners/start.js';
-import { ThisMachine } from '../../../../node/jobs/runners/this-machine.js';
+import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
+import { buildRunEnvironment, createToolRunFolder } from '../../../../node/jobs/handler/run-environment.js';
+import { readRunMarkers, runStateFile, saveRun } from '../../../../node/jobs/handler/run-state.js';
+import { getRunFolderPaths, type RunLimits, type RunSpec } from '../../../../node/jobs/run-spec.js';
+import { LocalJobRunner } from '../../../../node/jobs/runners/local-runner.js';
+import { findSupervisorBash } from '../../../../node/jobs/runners/shells.js';
+import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
 import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
 import { looked } from './running.js';
@@ -18,7 +18,7 @@ import { looked } from './running.js';
 const PATH = '/usr/bin:/bin';
 
 let root: string;
-let runner: ThisMachine;
+let runner: LocalJobRunner;
 let runs = 0;
 
 beforeEach(() => {
@@ -38,25 +38,29 @@ interface More {
 async function start(script: string, { environment = {}, limits }: More = {}) {
   const folder = join(root, `job-${++runs}`);
   const command = { script, configFiles: [], environment, failureRules: [] };
-  const work: CommandWork = { kind: 'command', command, outputs: [] };
+  const work: ToolCommandWorkload = { kind: 'command', command, outputs: [] };
   const spec: RunSpec = {
     ...{ job: 'job', attempt: runs, folder, work, cores: 1, memoryMb: 100 },
     limits: { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 20, fetchBytesMax: 1, ...limits },
   };
-  makeToolFolder(spec, work);
-  keepRun({ spec, machineBoot: '', givenAt: 0 });
-  const argv = ['/bin/sh', runPaths(folder).script];
-  const id = await runner.start(spec, { argv, environment: environmentOf(spec, PATH, environment) });
+  createToolRunFolder(spec, work);
+  saveRun({ spec, machineBoot: '', givenAt: 0 });
+  const argv = ['/bin/sh', getRunFolderPaths(folder).script];
+  const id = await runner.start(spec, { argv, environment: buildRunEnvironment(spec, PATH, environment) });
   return { spec, id, folder, supervisor: Number(id.split(':')[0]) };
 }
 
 async function run(script: string, more?: More) {
   const { spec, id, folder, supervisor } = await start(script, more);
   const events = { started: () => {}, queued: () => {} };
-  await followRun({ runner, clock, freeBytes: async () => 1e12 }, { spec, id, active: new ActiveRun(folder) }, events);
+  await waitForRunExit(
+    { runner, clock, freeBytes: async () => 1e12 },
+    { spec, id, active: new ActiveRun(folder) },
+    events,
+  );
   const [stdout, stderr] = ['stdout', 'stderr'].map((log) => readFileSync(join(folder, log), 'latin1'));
-  const isSignalled = (readMarks(folder).exitCode ?? 0) > 128 && statSync(stateFile(folder, 'said')).size > 0;
-  return { ...readMarks(folder), supervisor, stdout, stderr, isSignalled, folder };
+  const isSignalled = (readRunMarkers(folder).exitCode ?? 0) > 128 && statSync(runStateFile(folder, 'said')).size > 0;
+  return { ...readRunMarkers(folder), supervisor, stdout, stderr, isSignalled, folder };
 }
 
 describe.each([
@@ -65,7 +69,7 @@ describe.each([
   ['the supervisor of a machine whose bash does not work', '/bin/false'],
 ])('%s', (_, bash) => {
   beforeEach(() => {
-    runner = new ThisMachine({ clock }, { path: PATH, bash });
+    runner = new LocalJobRunner({ clock }, { path: PATH, bash });
   });
 
   it('keeps each byte of a log, whichever comes first', async () => {
@@ -96,7 +100,7 @@ describe.each([
 
   it('takes its tool with it when it is killed, though no handler is there', async () => {
     const { folder, supervisor } = await start('sleep 1000');
-    const tool = await looked(() => readMarks(folder).group);
+    const tool = await looked(() => readRunMarkers(folder).group);
     runner.close();
     if (bash !== undefined) await looked(() => childrenOf(supervisor) === 4);
     process.kill(supervisor, 'SIGKILL');
@@ -106,9 +110,9 @@ describe.each([
 
 const childrenOf = (pid: number) => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').length;
 
-describe.runIf(bashOfThisMachine())('one run after the other', () => {
+describe.runIf(findSupervisorBash())('one run after the other', () => {
   beforeEach(() => {
-    runner = new ThisMachine({ clock }, { path: PATH });
+    runner = new LocalJobRunner({ clock }, { path: PATH });
   });
 
   it('have the same supervisor, which ends with its handler', async () => {
@@ -132,7 +136,7 @@ describe.runIf(bashOfThisMachine())('one run after the other', () => {
     writeFileSync(kept, 'a\nb\n');
     const environment = { OPTIND: 'a[$(: >evaluated)]', HISTFILE: kept, HISTFILESIZE: '0' };
     const { folder } = await run('true', { environment });
-    expect(existsSync(join(runPaths(folder).working, 'evaluated'))).toBe(false);
+    expect(existsSync(join(getRunFolderPaths(folder).working, 'evaluated'))).toBe(false);
     expect(readFileSync(kept, 'utf8')).toBe('a\nb\n');
   });
 
@@ -145,11 +149,11 @@ describe.runIf(bashOfThisMachine())('one run after the other', () => {
 
   it('leave no tool, though it was forked before its short run, when the supervisor is killed with its helpers', async () => {
     runner.close();
-    runner = new ThisMachine({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
+    runner = new LocalJobRunner({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
     const first = await run('true');
     await looked(() => childrenOf(first.supervisor) >= 4);
     const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
-    const pid = join(runPaths(folder).working, 'pid');
+    const pid = join(getRunFolderPaths(folder).working, 'pid');
     const tool = await looked(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
     process.kill(-supervisor, 'SIGKILL');
     await runner.release(spec, id);

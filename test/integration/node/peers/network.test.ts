@@ -4,28 +4,28 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { HeldLeases } from '../../../../node/accounts/held-leases.js';
 import type { NetworkRecord } from '../../../../node/network/network-record.js';
-import { Network } from '../../../../node/peers/network.js';
+import { NodePeerNetwork } from '../../../../node/peers/network.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { directoryCalls } from '../../../../protocol/calls/directory.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
-import { createSegmentTrust } from '../../../../protocol/log/segment-trust.js';
+import { createSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { hostOnLibp2p } from '../../../../protocol/runtime/p2p/create-host.js';
+import { createDefaultLibp2pHost } from '../../../../protocol/runtime/p2p/create-host.js';
 import { systemRandom as random, randomHex } from '../../../../protocol/runtime/random.js';
-import { Lineage } from '../../../../protocol/runtime/store/lineage.js';
+import { DataFolderLineage } from '../../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../protocol/trust/lease.js';
-import { answer, serveCalls } from '../../../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { NETWORK, Papers, statusOf } from '../../../fixtures/node/peers/fixture.js';
 import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
 const folders: string[] = [];
-const networks: Network[] = [];
+const networks: NodePeerNetwork[] = [];
 const hosts = new Hosts();
 
 afterEach(async () => {
@@ -35,7 +35,7 @@ afterEach(async () => {
 });
 
 interface Made {
-  network: Network;
+  network: NodePeerNetwork;
   key: NodeKey;
   leases: HeldLeases;
   log: AccountLog;
@@ -49,7 +49,7 @@ async function member(papers: Papers, name: string, addresses: string[] = [], to
   const store = new MemoryStore();
   const leases = new HeldLeases({ store, own: { current: () => undefined }, isOwn: () => false });
   const { peerId: coordinator } = papers.coordinator;
-  const trust = createSegmentTrust({ signer: key, coordinator: () => coordinator });
+  const trust = createSegmentAuthenticator({ signer: key, coordinator: () => coordinator });
   const log = await openAccountLog({ store, clock, random, log: silentLogger, leases, trust }, { folder: '' });
   const blobs = await openBlobStore(
     { store, clock, log: silentLogger, random },
@@ -77,21 +77,21 @@ async function member(papers: Papers, name: string, addresses: string[] = [], to
     atRiskBytes: 0,
     atRiskAgeMs: 0,
   };
-  const network = await Network.create(
+  const network = await NodePeerNetwork.create(
     {
       key,
       store,
       clock,
       random,
       log: silentLogger,
-      createHost: hostOnLibp2p,
+      createHost: createDefaultLibp2pHost,
       accountLog: log,
       blobs,
       leases,
       originOf: () => undefined,
       gate: { refusal: () => undefined },
       info: { kind: 'node', format: 1, peerId: key.peerId, storeId: 'ab'.repeat(16), boot: 1, createdAt: '' },
-      lineage: await Lineage.open(store, clock, randomHex(random, 16)),
+      lineage: await DataFolderLineage.open(store, clock, randomHex(random, 16)),
       peersFile: join(folder, 'peers.json'),
       record,
       digest: () => ({ ...load, publicUrl: null }),
@@ -235,7 +235,7 @@ describe('a node in its network', () => {
     const hash = 'x'.repeat(60);
     let lease = '';
     await serveCalls({ host: coordinator, clock, log: silentLogger }, 'directory', [
-      answer(directoryCalls.claim, async ({ email, username, passwordHash }) => ({
+      defineRpcHandler(directoryCalls.claim, async ({ email, username, passwordHash }) => ({
         account: { account, email, username, passwordHash, home: a.key.peerId, epoch: 3 },
         lease,
         handOff: 'x',

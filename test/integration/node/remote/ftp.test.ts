@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeEach, expect, vi } from 'vitest';
-import { BrokenOff } from '../../../../node/remote/download.js';
+import { UnresumableDownloadError } from '../../../../node/remote/download.js';
 import { downloaded, ftpServer, itWithFtp, webServer } from '../../../fixtures/node/remote/servers.js';
 import { scratchFolder } from '../../../support/processes.js';
 
@@ -50,7 +50,7 @@ it('does not join the parts of a file that has changed', async () => {
 
 it('fails a truncated transfer that cannot be resumed', async () => {
   const withoutRestart = await serve({ cutAfter: 200_000, lacks: ['REST'] });
-  await expect(downloaded(`${withoutRestart.url}/data`)).rejects.toThrow(BrokenOff);
+  await expect(downloaded(`${withoutRestart.url}/data`)).rejects.toThrow(UnresumableDownloadError);
   const withoutSize = await serve({ cutAfter: 200_000, reportsCut: true, lacks: ['SIZE'] });
   await expect(downloaded(`${withoutSize.url}/data`)).rejects.toThrow('426');
 });

@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { bgzip } from '../../../../node/toolbox/table-program/bgzf.js';
 import { writeBigWig } from '../../../../node/toolbox/table-program/bigwig.js';
 import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
-import { readLengths, wiggleToBedGraph } from '../../../../node/toolbox/table-program/wiggle.js';
+import { readChromosomeLengths, wiggleToBedGraph } from '../../../../node/toolbox/table-program/wiggle.js';
 
 const PYTHON = '/usr/bin/python3';
 const READ_BIGWIG = `
@@ -59,7 +59,7 @@ describe('wiggle', () => {
   it('refuses overlaps, and says how to supply missing lengths', () => {
     const write = (input: string, out: LineWriter) => writeBigWig(input, out, LENGTHS, DEFAULTS);
     expect(() => converted('c\t0\t5\t1\nc\t4\t6\t1\n', write)).toThrow('Base 5 of "c"');
-    expect(() => readLengths('')).toThrow('Custom Builds');
+    expect(() => readChromosomeLengths('')).toThrow('Custom Builds');
   });
 });
 

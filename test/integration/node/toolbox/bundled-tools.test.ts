@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { lintPaths } from '../../../../node/commands/tool-admin/lint-report.js';
-import { TestData } from '../../../../node/commands/tool-test/test-data.js';
-import { planInputs } from '../../../../node/commands/tool-test/test-inputs.js';
-import { loaded } from '../../../../node/toolbox/loaded.js';
-import { OPERATION_IDS } from '../../../../node/toolbox/operation-ids.js';
+import { TestDataLocator } from '../../../../node/commands/tool-test/test-data.js';
+import { planTestInputs } from '../../../../node/commands/tool-test/test-inputs.js';
+import { asLoadedTool } from '../../../../node/toolbox/loaded.js';
+import { COLLECTION_OPERATION_IDS } from '../../../../node/toolbox/operation-ids.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
@@ -43,10 +43,10 @@ describe('the tools that this product brings', () => {
   });
 
   it('have tests of their own, but for what the node itself carries out', () => {
-    const untested = toolbox.tools().filter((tool) => loaded(tool).tests.length === 0);
+    const untested = toolbox.tools().filter((tool) => asLoadedTool(tool).tests.length === 0);
     // Operations on collections: test/unit/node/jobs/collection-ops.
     const operations = untested.filter(({ action }) => action === 'operation').map((tool) => tool.id);
-    expect([...new Set(operations)].sort()).toEqual([...OPERATION_IDS].sort());
+    expect([...new Set(operations)].sort()).toEqual([...COLLECTION_OPERATION_IDS].sort());
     const others = untested.filter(({ action }) => action !== 'operation');
     expect(others.map((tool) => [tool.id, tool.action])).toEqual([
       ['__DATA_FETCH__', 'internal'],
@@ -56,10 +56,10 @@ describe('the tools that this product brings', () => {
   });
 
   it('have only tests that can be understood, and test data that is there', () => {
-    for (const tool of toolbox.tools().map(loaded)) {
-      const data = new TestData(tool.file, TOOLS);
+    for (const tool of toolbox.tools().map(asLoadedTool)) {
+      const data = new TestDataLocator(tool.file, TOOLS);
       for (const test of tool.tests) {
-        const planned = planInputs(tool.inputs, test.inputs);
+        const planned = planTestInputs(tool.inputs, test.inputs);
         const files = [...planned.files.map(({ file }) => file), ...test.outputs.flatMap(({ file }) => file ?? [])];
         expect({
           test: `${tool.id} ${test.number}`,
@@ -80,7 +80,7 @@ describe('the tools that this product brings', () => {
   it('that run a program say which version it has', () => {
     const silent = toolbox
       .tools()
-      .map(loaded)
+      .map(asLoadedTool)
       .filter(({ requirements, versionCommand }) => requirements.length > 0 && versionCommand === undefined);
     expect(silent.map(({ id: tool }) => tool)).toEqual([]);
   });

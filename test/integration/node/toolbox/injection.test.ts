@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
-import { discover } from '../../../../node/jobs/outputs/discover.js';
-import { readProvided } from '../../../../node/jobs/outputs/provided-metadata.js';
-import { runPaths } from '../../../../node/jobs/run-spec.js';
+import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
+import { readToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
+import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
@@ -341,7 +341,8 @@ describe('what a run left behind', () => {
     try {
       const folder = join(outer.path, 'run');
       const secret = join(outer.path, 'secret');
-      for (const one of [runPaths(folder).working, runPaths(folder).outputs]) await mkdir(one, { recursive: true });
+      for (const one of [getRunFolderPaths(folder).working, getRunFolderPaths(folder).outputs])
+        await mkdir(one, { recursive: true });
       await writeFile(secret, 'not for you\n');
       await prepare(folder, secret);
       return await work(folder);
@@ -352,7 +353,7 @@ describe('what a run left behind', () => {
   const deps = { datatypes: createDatatypes() };
   const output = (folder: string, more: object) => ({
     name: 'out',
-    file: join(runPaths(folder).outputs, 'dataset_0.dat'),
+    file: join(getRunFolderPaths(folder).outputs, 'dataset_0.dat'),
     extension: 'txt',
     ...more,
   });
@@ -366,7 +367,7 @@ describe('what a run left behind', () => {
       await writeFile(join(folder, 'working', 'own'), 'own\n');
     };
     await inRun(prepare, async (folder) => {
-      const found = await discover(
+      const found = await discoverDatasets(
         deps,
         folder,
         { outputs: [output(folder, { discover: [rule()] })], collections: [] },
@@ -380,7 +381,7 @@ describe('what a run left behind', () => {
   it('a folder of discovery that the tool made a link is not entered', async () => {
     const prepare = (folder: string, secret: string) => symlink(join(secret, '..'), join(folder, 'working', 'd'));
     await inRun(prepare, async (folder) => {
-      const found = await discover(
+      const found = await discoverDatasets(
         deps,
         folder,
         { outputs: [output(folder, { discover: [rule({ directory: 'd' })] })], collections: [] },
@@ -401,8 +402,8 @@ describe('what a run left behind', () => {
       );
     };
     await inRun(prepare, async (folder) => {
-      const provided = await readProvided(folder, 'galaxy.json', () => undefined);
-      const found = await discover(
+      const provided = await readToolProvidedMetadata(folder, 'galaxy.json', () => undefined);
+      const found = await discoverDatasets(
         deps,
         folder,
         { outputs: [output(folder, { discover: [rule({ fromProvidedMetadata: true })] })], collections: [] },
@@ -414,8 +415,8 @@ describe('what a run left behind', () => {
     await inRun(
       async (folder, secret) => symlink(secret, join(folder, 'working', 'galaxy.json')),
       async (folder) => {
-        expect((await readProvided(folder, 'galaxy.json', () => undefined)).size).toBe(0);
-        expect((await readProvided(folder, '../../secret', () => undefined)).size).toBe(0);
+        expect((await readToolProvidedMetadata(folder, 'galaxy.json', () => undefined)).size).toBe(0);
+        expect((await readToolProvidedMetadata(folder, '../../secret', () => undefined)).size).toBe(0);
       },
     );
   });
@@ -446,14 +447,14 @@ describe('what a run left behind', () => {
       await writeFile(join(folder, 'working', `..canary$(touch canary)${long}`), '');
     };
     await inRun(prepare, async (folder) => {
-      const found = await discover(
+      const found = await discoverDatasets(
         deps,
         folder,
         { outputs: [], collections: [{ name: 'c', collectionType: 'list', discover: [rule()] }] },
         none,
       );
       expect(found.files).toHaveLength(1);
-      expect(found.files[0]?.file.startsWith(join(runPaths(folder).outputs, 'found'))).toBe(true);
+      expect(found.files[0]?.file.startsWith(join(getRunFolderPaths(folder).outputs, 'found'))).toBe(true);
       expect(found.files[0]?.name.length).toBeLessThanOrEqual(255);
     });
   });

@@ -1,9 +1,13 @@
 /** Expected values follow Galaxy's scripts, except in the cases that docs/reference/wrappers.md lists as different. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { loaded } from '../../../../node/toolbox/loaded.js';
-import { currentJob, currentOutput, currentPath } from '../../../../node/toolbox/parameters/former.js';
-import { type JoinParameters, join } from '../../../../node/toolbox/table-program/join.js';
+import { asLoadedTool } from '../../../../node/toolbox/loaded.js';
+import {
+  migrateJobParameters,
+  migrateOutputName,
+  migrateParameterPath,
+} from '../../../../node/toolbox/parameters/former.js';
+import { type JoinParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
 import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
@@ -21,7 +25,7 @@ const hda = (number: number) => ({ src: 'hda', id: id(number) });
 const DATASETS = { input: hda(1), input1: hda(1), input2: hda(2) };
 const NUMBERS = 'b|1|0.5;a|2|1.5;b|3000000|2.5;a|1234567|3.5;c|5|2.5;a|2|0.25;B|7|1;';
 const SECOND = '#id|w|x;a|p|;a|q|r;|s|t;';
-const toolOf = (name: string) => loaded(toolbox.tool(name) as Tool);
+const toolOf = (name: string) => asLoadedTool(toolbox.tool(name) as Tool);
 
 function run(tool: string, inputs: JsonObject, table: string) {
   const metadata = { columns: 3, column_types: ['str', 'int', 'float'] };
@@ -182,7 +186,7 @@ describe('text and table tools', () => {
       fill_empty_columns: {},
     };
     const out = new LineWriter(`${folder}/out`);
-    join([`${folder}/1`, `${folder}/2`], out, parameters, [], { folder, blockLinesMax });
+    runJoinTool([`${folder}/1`, `${folder}/2`], out, parameters, [], { folder, blockLinesMax });
     out.close();
     expect(readFileSync(`${folder}/out`, 'utf8')).toBe(bytes('b|b|2;b|b|3;b|b|5;z;a|a|1;b|b|2;b|b|3;b|b|5;'));
   });
@@ -211,13 +215,13 @@ describe('the names and values of 0.2.0', () => {
 
   it('are translated in versions, connections and outputs, but only for bundled tools', () => {
     expect(toolbox.tool('trimmer', '0.1.0')?.version).toBe('0.0.2');
-    expect(currentPath(toolOf('mergeCols1'), 'columns_set_2|datacol')).toBe('columns_2|datacol');
-    expect(currentOutput(toolOf('head'), 'output')).toBe('out_file1');
-    expect(currentOutput({ id: 'head' }, 'output')).toBe('output');
+    expect(migrateParameterPath(toolOf('mergeCols1'), 'columns_set_2|datacol')).toBe('columns_2|datacol');
+    expect(migrateOutputName(toolOf('head'), 'output')).toBe('out_file1');
+    expect(migrateOutputName({ id: 'head' }, 'output')).toBe('output');
   });
 
   it('are translated and completed in a queued job', () => {
-    const { state } = currentJob(toolOf('join1'), { state: filling({ fill_value: '0' }), inputs: {} });
+    const { state } = migrateJobParameters(toolOf('join1'), { state: filling({ fill_value: '0' }), inputs: {} });
     expect(state.fill_empty_columns).toMatchObject({
       fill_columns_by: 'fill_unjoined_only',
       do_fill_empty_columns: { column_fill_type: 'single_fill_value', fill_value: '0', __current_case__: 0 },

@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { choicesOf } from '../../../../node/toolbox/parameters/dynamic-options.js';
+import { getSelectChoices } from '../../../../node/toolbox/parameters/dynamic-options.js';
 import { parseInputs } from '../../../../node/toolbox/parameters/parameter-xml.js';
 import { RemoteChoices } from '../../../../node/toolbox/parameters/remote-choices.js';
-import { Scope } from '../../../../node/toolbox/parameters/scope.js';
+import { ParameterScope } from '../../../../node/toolbox/parameters/scope.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { hereIsolate } from '../../../fixtures/node/toolbox/user-tool/here-isolate.js';
@@ -26,7 +26,7 @@ async function loadTwice(body: string, privateHosts: string[], expression = `$($
   const remote = new RemoteChoices({ clock: systemClock, isolate: hereIsolate(), privateHosts: () => privateHosts });
   await remote.load(inputs);
   await remote.load(inputs);
-  const [choices] = inputs.map((input) => choicesOf(input, { context: undefined, scope: new Scope() }));
+  const [choices] = inputs.map((input) => getSelectChoices(input, { context: undefined, scope: new ParameterScope() }));
   return { requests, values: choices?.options.map(({ value }) => value), missing: choices?.missing };
 }
 

@@ -1,7 +1,7 @@
 import { link, mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { manifestId } from '../../../../protocol/blobs/manifest.js';
+import { computeBlobId } from '../../../../protocol/blobs/manifest.js';
 import { storeErrors } from '../../../../protocol/runtime/store/store.js';
 import {
   BlobFixture,
@@ -62,7 +62,7 @@ describe('taking bytes in', () => {
     await fixture.restart();
     expect(await listed()).toEqual(refs.map((ref) => ref.blob).sort());
     expect(fixture.blobs.usage()).toMatchObject({ blobs: 2, bytes: 10 + 2 * MiB });
-    expect(manifestId(await manifestOf(fixture.blobs, refs[1]!.blob))).toBe(refs[1]!.blob);
+    expect(computeBlobId(await manifestOf(fixture.blobs, refs[1]!.blob))).toBe(refs[1]!.blob);
   });
 
   it('takes a thousand small files at once and tells of each', async () => {

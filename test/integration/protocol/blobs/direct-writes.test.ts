@@ -2,7 +2,7 @@ import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { suitsDirectWrites } from '../../../../protocol/blobs/direct-writes.js';
+import { supportsDirectWrites } from '../../../../protocol/blobs/direct-writes.js';
 import { enospc, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 
@@ -52,10 +52,10 @@ beforeEach(async () => {
 afterEach(() => net.remove());
 
 it('a folder that is on no local disk is written through the cache', () => {
-  expect(suitsDirectWrites('/dev')).toBe(false);
+  expect(supportsDirectWrites('/dev')).toBe(false);
 });
 
-describe.skipIf(!suitsDirectWrites(tmpdir()))('the page cache', () => {
+describe.skipIf(!supportsDirectWrites(tmpdir()))('the page cache', () => {
   it('is passed by the whole chunks of a large copy, which is whole and leaves no file open', async () => {
     const { blob } = await put(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);

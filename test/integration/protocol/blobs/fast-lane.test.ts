@@ -1,18 +1,23 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { encodeRequest, readConfirm, readOfferReply } from '../../../../protocol/blobs/frames.js';
-import { laneChannel } from '../../../../protocol/blobs/lane-messages.js';
-import { type ByteStream, STRIPES_MAX } from '../../../../protocol/runtime/p2p/host.js';
+import { fastChannelNegotiation } from '../../../../protocol/blobs/lane-messages.js';
+import { type ByteStream, FAST_CHANNEL_CONNECTIONS_MAX } from '../../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { openChannel } from '../../../../protocol/wire/channel.js';
-import { LANE_BYTES_MIN, LANE_DIAL_MS, LANE_REST_MS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import {
+  FAST_CHANNEL_BACKOFF_MS,
+  FAST_CHANNEL_BYTES_MIN,
+  FAST_CHANNEL_DIAL_TIMEOUT_MS,
+  PROTOCOLS,
+} from '../../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../../protocol/wire/messages/blob.pb.js';
 import { content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { connect, soon } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { LaneFixture, type LaneNode } from './lane-fixture.js';
 
-const BYTES = someBytes(LANE_BYTES_MIN + 6 * MiB + 5);
+const BYTES = someBytes(FAST_CHANNEL_BYTES_MIN + 6 * MiB + 5);
 
 let net: LaneFixture;
 
@@ -84,7 +89,7 @@ describe('a large blob takes the fast lane', () => {
     home.firewall.tls = 'is swallowed';
     const pushed = home.push(holder.peer, id);
     await until(() => expect(home.firewall.tries).toBe(1));
-    net.clock.advance(LANE_DIAL_MS);
+    net.clock.advance(FAST_CHANNEL_DIAL_TIMEOUT_MS);
     expect(await pushed).toMatchObject({ held: true, sent: true });
     await expectWhole(holder, id);
     await home.push(holder.peer, id);
@@ -102,7 +107,7 @@ describe('a large blob stays on libp2p', () => {
     await home.push(holder.peer, id);
     expect([home.firewall.tries, holder.firewall.tries, home.lanes()?.missed]).toEqual([1, 1, 1]);
     home.firewall.tls = 'passes';
-    net.clock.advance(LANE_REST_MS);
+    net.clock.advance(FAST_CHANNEL_BACKOFF_MS);
     await home.push(holder.peer, id);
     expect(holder.lanes()?.opened.dialled).toBe(1);
   });
@@ -168,7 +173,7 @@ describe('a lane', () => {
 
   it('ends when the peer closes only the stream that it was agreed on', async () => {
     const { home, holder } = await pair();
-    const control = await openChannel(home.host, holder.peer, laneChannel);
+    const control = await openChannel(home.host, holder.peer, fastChannelNegotiation);
     const [name, key] = [randomBytes(16).toString('hex'), randomBytes(32).toString('hex')];
     await control.send({ type: 'ask', receives: true, name, key, addresses: [] });
     const theirs = await control.receive();
@@ -185,7 +190,8 @@ describe('a lane', () => {
 describe('on a long line', () => {
   async function farPair() {
     const made = await pairWithBlob();
-    for (const { host } of [made.home, made.holder]) Object.assign(host.lanes ?? {}, { stripesFor: () => STRIPES_MAX });
+    for (const { host } of [made.home, made.holder])
+      Object.assign(host.lanes ?? {}, { stripesFor: () => FAST_CHANNEL_CONNECTIONS_MAX });
     return made;
   }
 
@@ -196,7 +202,7 @@ describe('on a long line', () => {
       home.firewall.tls = tls;
       expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
       await expectWhole(holder, id);
-      expect((tls === 'passes' ? home : holder).firewall.tries).toBe(STRIPES_MAX);
+      expect((tls === 'passes' ? home : holder).firewall.tries).toBe(FAST_CHANNEL_CONNECTIONS_MAX);
       expect(holder.lanes()?.bytes.received).toBeGreaterThan(BYTES.length);
       for (const node of [home, holder]) await until(() => expect(node.lanes()).toMatchObject({ open: 0, missed: 0 }));
     },

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../protocol/wire/limits.js';
+import { PROTOCOL_LIMITS } from '../../../../protocol/wire/limits.js';
 import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { refused, TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -229,7 +229,7 @@ describe('a fetch from a source that falls silent', () => {
     });
     const fetch = expect(here.fetcher.fetch({ id, sources: from('mute') })).rejects.toThrow(/mute: Nothing came/);
     await isSilent;
-    clock.advance(LIMITS.blob.deadlineMs);
+    clock.advance(PROTOCOL_LIMITS.blob.deadlineMs);
     await fetch;
   });
 });

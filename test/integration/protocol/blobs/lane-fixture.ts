@@ -1,14 +1,14 @@
 /** Real hosts on loopback with a blob store each, and each behind a gate of the test that can be unkind to TLS. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { WrongBytes } from '../../../../protocol/blobs/access.js';
-import { FastLane } from '../../../../protocol/blobs/fast-lane.js';
+import type { CorruptDataReport } from '../../../../protocol/blobs/access.js';
+import { FastTransferChannel } from '../../../../protocol/blobs/fast-lane.js';
 import { BlobFetcher } from '../../../../protocol/blobs/fetch.js';
 import { type PushDeps, type PushOutcome, pushBlobs } from '../../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../../protocol/blobs/serve.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
-import { openGate } from '../../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { BlobFixture } from '../../../fixtures/protocol/blobs/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -76,16 +76,23 @@ export class LaneFixture {
     firewall.target = await probe.listen();
     const listen = [`/ip4/127.0.0.1/tcp/${firewall.target}`];
     const host = await createLibp2pHost(
-      { key: await NodeKey.generate(), gate: openGate, log, clock },
+      { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
       { listen, announce: [`/ip4/127.0.0.1/tcp/${port}`], gossip: false, dht: false, fastLane: hasLane },
     );
     probe.close();
     await host.start();
     const fixture = await BlobFixture.create();
     const blobs = await fixture.open();
-    const fastLane = new FastLane({ host, clock, random, log });
-    const wrong: WrongBytes[] = [];
-    const deps = { host, fastLane, blobs, clock, log, onWrongBytes: (report: WrongBytes) => void wrong.push(report) };
+    const fastLane = new FastTransferChannel({ host, clock, random, log });
+    const wrong: CorruptDataReport[] = [];
+    const deps = {
+      host,
+      fastLane,
+      blobs,
+      clock,
+      log,
+      onWrongBytes: (report: CorruptDataReport) => void wrong.push(report),
+    };
     const allowed = () => ({ allowed: true }) as const;
     await serveBlobs({ ...deps, access: { mayServe: allowed, mayHold: allowed } }, { storeId: 'store' });
     const fetcher = new BlobFetcher(deps);

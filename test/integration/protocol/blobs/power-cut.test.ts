@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { encodeManifest, manifestId } from '../../../../protocol/blobs/manifest.js';
+import { computeBlobId, encodeManifest } from '../../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import { BlobFixture, content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { ForgetfulDb } from '../../../support/forgetful-db.js';
@@ -60,7 +60,7 @@ describe('a blob that was acknowledged before the power was cut', () => {
     const bytes = someBytes(20.5 * MiB, 4);
     const chunks = Array.from({ length: 21 }, (_, chunk) => bytes.subarray(chunk * MiB, (chunk + 1) * MiB));
     const manifest = encodeManifest(bytes.length, Buffer.concat(chunks.map(blake3)));
-    const blob = manifestId(manifest);
+    const blob = computeBlobId(manifest);
     const receive = async (chunksMax: number) => {
       const partial = await fixture.blobs.partial(blob, manifest, { isCold: true });
       const missing = partial.missing();

@@ -1,13 +1,13 @@
 import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { askHeld } from '../../../../protocol/blobs/held.js';
+import { queryHeldBlobs } from '../../../../protocol/blobs/held.js';
 import { encodeManifest } from '../../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { STEPS_PER_TURN } from '../../../../protocol/runtime/slices.js';
+import { STEPS_PER_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { encodeFrame, FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
-import { BLOB_UNWRITTEN_BYTES_MAX, LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import { BLOB_UNWRITTEN_BYTES_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
 import { BlobOfferReply, BlobPiece, BlobRequest } from '../../../../protocol/wire/messages/blob.pb.js';
 import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { refused, TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
@@ -98,7 +98,7 @@ describe('a push', () => {
       return { allowed: true };
     };
     await home.push('holder', ids);
-    expect(most).toBe(STEPS_PER_TURN);
+    expect(most).toBe(STEPS_PER_YIELD);
   });
 
   it('sends nothing of what is there already', async () => {
@@ -172,19 +172,19 @@ describe('a push', () => {
     const bytes = someBytes(10);
     const manifest = encodeManifest(10, blake3(someBytes(10, 99)));
     const { blob: good } = await put(home.blobs, bytes);
-    const { manifestId } = await import('../../../../protocol/blobs/manifest.js');
-    const id = manifestId(manifest);
+    const { computeBlobId } = await import('../../../../protocol/blobs/manifest.js');
+    const id = computeBlobId(manifest);
     const stream = await home.host.openStream('holder', PROTOCOLS.blob, new AbortController().signal);
     const reader = new FrameReader(stream);
     await writeFrame(
       stream,
       BlobRequest.encode({ offer: { items: [{ id, size: 10, manifest: Uint8Array.from(manifest) }] } }),
     );
-    const frame = await reader.readFrame(LIMITS.blob.messageBytesMax);
+    const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
     expect(BlobOfferReply.decode(frame as Uint8Array).verdicts).toHaveLength(1);
     await stream.write(encodeFrame(BlobPiece.encode({ item: 0, chunk: 0 })));
     await stream.write(bytes);
-    await reader.readFrame(LIMITS.blob.messageBytesMax);
+    await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
     await stream.closeWrite();
     await net.network.quiet();
     expect(holder.wrong).toEqual([{ peer: 'home', id, chunk: 0 }]);
@@ -339,7 +339,7 @@ describe('a push to a holder that falls silent', () => {
       const { blob } = await put(sender.blobs, someBytes(10));
       const push = expect(sender.push('mute', [blob])).rejects.toMatchObject({ code: 'blobs/stalled' });
       await isSilent;
-      clock.advance(LIMITS.blob.deadlineMs);
+      clock.advance(PROTOCOL_LIMITS.blob.deadlineMs);
       await push;
     } finally {
       await silent.remove();
@@ -356,7 +356,10 @@ describe('the question what is held', () => {
     const secret = ids[2] as string;
     holder.access.mayServe = (_, id) => (id === secret ? refused('secret') : { allowed: true });
     const many = Array.from({ length: 5000 }, () => absent);
-    const report = await askHeld({ host: home.host, clock: systemClock }, { peer: 'holder', ids: [...many, ...ids] });
+    const report = await queryHeldBlobs(
+      { host: home.host, clock: systemClock },
+      { peer: 'holder', ids: [...many, ...ids] },
+    );
     expect(report).toEqual({ storeId: 'store-of-holder', held: new Set(ids.slice(0, 2)) });
     expect(net.network.errors).toEqual([]);
   });

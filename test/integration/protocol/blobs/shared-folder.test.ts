@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, rename, rm, symlink, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { settleBlobFolder } from '../../../../protocol/blobs/shared-folder.js';
+import { prepareBlobFolder } from '../../../../protocol/blobs/shared-folder.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { BlobFixture, content, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
@@ -31,7 +31,7 @@ afterEach(async () => {
 
 function settle(sharedFolder: string | null): Promise<string> {
   const deps = { log: silentLogger, random: systemRandom };
-  return settleBlobFolder(deps, { dataFolder: node.root, sharedFolder, peerId: 'a' });
+  return prepareBlobFolder(deps, { dataFolder: node.root, sharedFolder, peerId: 'a' });
 }
 
 async function startWith(sharedFolder: string | null): Promise<void> {

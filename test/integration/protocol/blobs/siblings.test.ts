@@ -1,8 +1,8 @@
 import { chmod, mkdir, readdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ComingBlob, OnComing } from '../../../../protocol/blobs/blob.js';
-import { LARGE_BYTES } from '../../../../protocol/blobs/siblings.js';
+import type { IncomingBlob, IncomingBlobCallback } from '../../../../protocol/blobs/blob.js';
+import { SHARED_MANIFEST_BLOB_BYTES_MIN } from '../../../../protocol/blobs/shared-folder-importer.js';
 import { BlobFixture, content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 
 const NEVER = new AbortController().signal;
@@ -25,7 +25,8 @@ afterEach(async () => {
   await a.remove();
 });
 
-const take = (blob: string, onComing?: OnComing, signal = NEVER) => b.blobs.takeFromSibling?.(blob, signal, onComing);
+const take = (blob: string, onComing?: IncomingBlobCallback, signal = NEVER) =>
+  b.blobs.takeFromSibling?.(blob, signal, onComing);
 const inodeOf = async (fixture: BlobFixture, blob: string) => (await stat(fixture.blobs.path(blob))).ino;
 
 async function spoil(path: string, length: number): Promise<void> {
@@ -36,7 +37,7 @@ async function spoil(path: string, length: number): Promise<void> {
 
 /** A large blob of the sibling, whose link is held back until `go`. */
 async function heldLarge() {
-  const bytes = Buffer.from(someBytes(LARGE_BYTES + 10));
+  const bytes = Buffer.from(someBytes(SHARED_MANIFEST_BLOB_BYTES_MIN + 10));
   const { blob } = await put(a.blobs, bytes, MiB);
   await a.restart();
   let go = () => {};
@@ -123,8 +124,8 @@ describe('a large file of a sibling', () => {
   it('is read before it is hashed, and still comes when its first reader has given up', async () => {
     const { bytes, blob, go } = await heldLarge();
     const impatient = new AbortController();
-    const coming = await new Promise<ComingBlob>((resolve) => take(blob, resolve, impatient.signal)?.catch(() => {}));
-    expect(Buffer.from((await coming.chunk(8, NEVER)) ?? [])).toEqual(bytes.subarray(LARGE_BYTES));
+    const coming = await new Promise<IncomingBlob>((resolve) => take(blob, resolve, impatient.signal)?.catch(() => {}));
+    expect(Buffer.from((await coming.chunk(8, NEVER)) ?? [])).toEqual(bytes.subarray(SHARED_MANIFEST_BLOB_BYTES_MIN));
     const added = new Promise((resolve) => b.blobs.onAdded(resolve));
     impatient.abort();
     go();
@@ -140,7 +141,7 @@ describe('a large file of a sibling', () => {
     const { bytes, blob, go } = await heldLarge();
     await spoil(a.blobs.path(blob), bytes.length);
     let taken: Promise<boolean> | undefined;
-    const coming = await new Promise<ComingBlob>((resolve) => (taken = take(blob, resolve)));
+    const coming = await new Promise<IncomingBlob>((resolve) => (taken = take(blob, resolve)));
     await expect(coming.chunk(0, NEVER)).rejects.toMatchObject({ code: 'blobs/unavailable' });
     go();
     expect(await taken).toBe(false);

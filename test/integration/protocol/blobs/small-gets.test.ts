@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { PeerRights, type PeerRightsDeps } from '../../../../node/peers/peer-rights.js';
+import { PeerAccessPolicy, type PeerAccessPolicyDeps } from '../../../../node/peers/peer-rights.js';
 import type { BlobRef } from '../../../../protocol/blobs/blob.js';
-import { fetchMany } from '../../../../protocol/blobs/fetch-many.js';
-import { BlobRules, type BlobRulesDeps } from '../../../../protocol/placement/blob-rules.js';
+import { fetchBlobsConcurrently } from '../../../../protocol/blobs/fetch-many.js';
+import { BlobPlacementRules, type BlobPlacementRulesDeps } from '../../../../protocol/placement/blob-rules.js';
 import { BLOB_BATCHED_BYTES_MAX, BLOB_BATCHED_STREAMS_MAX, BLOB_HEDGE_MS } from '../../../../protocol/wire/limits.js';
 import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
@@ -28,7 +28,7 @@ async function holder(name: string, files: readonly Uint8Array[] = FILES) {
 
 function fetchAll(refs: readonly BlobRef[], ...peers: string[]): Promise<void> {
   const sources = peers.map((peer) => ({ peer }));
-  return fetchMany(refs, undefined, ({ blob, size }, signal) =>
+  return fetchBlobsConcurrently(refs, undefined, ({ blob, size }, signal) =>
     here.fetcher.fetch({ id: blob, sizeHint: size, sources }, signal),
   );
 }
@@ -96,13 +96,17 @@ it('an offer from an unlisted host costs few questions about owners, and each fi
     blobs.map((blob) => [{ account: allowed.includes(blob) ? 'Lyon' : 'Delft' }]),
   );
   const policy = { factsOf: ({ account }: { account: string }) => ({ institution: account }), mayPlace: () => true };
-  const blobRules = new BlobRules({ policy, store: { iterate: () => [] }, askOwners } as unknown as BlobRulesDeps);
+  const blobRules = new BlobPlacementRules({
+    policy,
+    store: { iterate: () => [] },
+    askOwners,
+  } as unknown as BlobPlacementRulesDeps);
   const deps = {
     peers: { nameOf: () => 'Porto' },
     gate: { refusal: () => undefined },
     placement: { policy, blobRules },
   };
-  here.access = new PeerRights(deps as unknown as PeerRightsDeps, { mayHoldFrom: ['Lyon'] }).toBlobs();
+  here.access = new PeerAccessPolicy(deps as unknown as PeerAccessPolicyDeps, { mayHoldFrom: ['Lyon'] }).toBlobs();
   await node.push('here', ids);
   expect(ids.filter((id) => here.blobs.has(id))).toEqual(allowed);
   expect(askOwners.mock.calls.length).toBeLessThan(ids.length / 10);

@@ -1,15 +1,15 @@
 /** A view that reads its records when they are asked for: the same as one that has them all, whatever was written in between. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Draft } from '../../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { StoredRecord } from '../../../../protocol/account/patch.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
-import { LOG_NAMESPACE, numberKey } from '../../../../protocol/log/namespaces.js';
-import { readOutlines } from '../../../../protocol/log/outline-rows.js';
-import { RowReader } from '../../../../protocol/log/rows.js';
-import type { SegmentRun } from '../../../../protocol/log/segment.js';
-import { canonicalView, FoldedView } from '../../../../protocol/log/view.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { LOG_NAMESPACE, toSortableKey } from '../../../../protocol/log/namespaces.js';
+import { readRecordIndex } from '../../../../protocol/log/record-index-rows.js';
+import { LogRowReader } from '../../../../protocol/log/rows.js';
+import type { SegmentEntryBatch } from '../../../../protocol/log/segment.js';
+import { MaterialisedAccountView, viewToCanonicalJson } from '../../../../protocol/log/view.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import {
   ACCOUNT,
@@ -35,7 +35,7 @@ const hid = fc.integer({ min: 1, max: 5 });
 const content = fc.tuple(fc.constantFrom(...BLOBS), fc.constantFrom(5, 9)).map(([blob, size]) => holding(blob, size));
 const job = fc.constantFrom(hex(0xe1), hex(0xe2));
 
-const draft: fc.Arbitrary<Draft> = fc.oneof(
+const draft: fc.Arbitrary<DraftEntry> = fc.oneof(
   history.map((one) => historyCreated(one)),
   fc
     .tuple(id, hid, history, content)
@@ -68,7 +68,7 @@ function answers(view: AccountView) {
   const jobs = view.openJobs().map((one) => one.id);
   const made = [hex(0xe1), hex(0xe2)].map((one) => view.madeBy(one).sort());
   const colliding = [...view.historiesWithCollisions()].sort();
-  return { items, jobs, made, colliding, usage: view.usage(), records: canonicalView(view) };
+  return { items, jobs, made, colliding, usage: view.usage(), records: viewToCanonicalJson(view) };
 }
 
 async function recordsOf({ store }: TestLog): Promise<StoredRecord[]> {
@@ -85,12 +85,12 @@ describe('a view opened on outlines', () => {
         fc.infiniteStream(fc.nat(100)),
         async (lists, share, chance) => {
           const target = await openTestLog({ node: 'holder' });
-          const runs: (SegmentRun | undefined)[][] = [];
+          const runs: (SegmentEntryBatch | undefined)[][] = [];
           for (const [index, drafts] of lists.entries()) {
             const source = await openTestLog({ node: `node-${index}` });
             for (const one of drafts) await source.log.append(ACCOUNT, () => [one]);
             // One entry a run, each with its own signed head.
-            const own: (SegmentRun | undefined)[] = [];
+            const own: (SegmentEntryBatch | undefined)[] = [];
             for (const [text, { seq }] of Object.entries(await source.log.vector(ACCOUNT))) {
               const [, epoch, writer] = text.split('/') as [string, string, string];
               for (let from = 1; from <= seq; from++) {
@@ -112,7 +112,7 @@ describe('a view opened on outlines', () => {
           await target.close();
           const again = await openTestLog({ node: 'holder', folder: target.folder });
           await take(again, 0);
-          const whole = new FoldedView(ACCOUNT, await recordsOf(again));
+          const whole = new MaterialisedAccountView(ACCOUNT, await recordsOf(again));
           expect(answers(await again.log.view(ACCOUNT))).toEqual(answers(whole));
           await again.close();
           const reopened = await openTestLog({ node: 'holder', folder: target.folder });
@@ -155,7 +155,7 @@ describe('a view opened on outlines', () => {
       expect(answers(await again.log.view(ACCOUNT))).toEqual(before);
       await again.log.append(ACCOUNT, () => [jobSubmitted(hex(0xe0 + rows), hex(1))]);
       before.jobs.push(hex(0xe0 + rows));
-      before.records = canonicalView(await again.log.view(ACCOUNT));
+      before.records = viewToCanonicalJson(await again.log.view(ACCOUNT));
       expect(await collect(again.store.iterate(LOG_NAMESPACE.outline))).toHaveLength(rows + 1);
       await again.close();
     }
@@ -167,17 +167,17 @@ describe('a view opened on outlines', () => {
       for (let row = 0; ns === LOG_NAMESPACE.outline && row < 70; row++) {
         // Every row also speaks of the very first dataset, and the last word counts.
         const dataset = [ids[0], ...ids.slice(400 * row, 400 * (row + 1))].map((id) => ({ id, hid: row }));
-        yield [`${ACCOUNT}/${numberKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
+        yield [`${ACCOUNT}/${toSortableKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
       }
     }
     const written = vi.spyOn(JSON, 'stringify');
     onTestFinished(() => written.mockRestore());
     let isRead = false;
-    const reading = readOutlines({ store: { iterate }, rows: new RowReader({ folder: 'nowhere' }) }, ACCOUNT);
+    const reading = readRecordIndex({ store: { iterate }, rows: new LogRowReader({ folder: 'nowhere' }) }, ACCOUNT);
     void reading.finally(() => (isRead = true));
     const rowsOfTurns: number[] = [];
     while (!isRead) {
-      await nextTurn();
+      await yieldToEventLoop();
       rowsOfTurns.push(written.mock.calls.filter(([value]) => value?.dataset !== undefined).length);
       written.mockClear();
     }

@@ -1,30 +1,36 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Accusation } from '../../../../protocol/membership/announcement.js';
+import type { PeerFailureAccusation } from '../../../../protocol/membership/announcement.js';
 import {
   DETECTOR_TICK_MS,
-  Detector,
-  type Effect,
-  PROBE_MS,
-  type Word,
+  FailureDetector,
+  type FailureDetectorAction,
+  LIVENESS_PROBE_TIMEOUT_MS,
+  type MemberLivenessClaim,
 } from '../../../../protocol/membership/detector.js';
 import type { Liveness } from '../../../../protocol/membership/liveness.js';
 import { NetworkSim, peerName } from '../../../support/network-sim.js';
 
-const word = (change: Partial<Word> = {}): Word => ({ peer: 'b', boot: 1, refutation: 0, sequence: 1, ...change });
-const accusation = (change: Partial<Accusation> = {}): Accusation => ({
+const word = (change: Partial<MemberLivenessClaim> = {}): MemberLivenessClaim => ({
+  peer: 'b',
+  boot: 1,
+  refutation: 0,
+  sequence: 1,
+  ...change,
+});
+const accusation = (change: Partial<PeerFailureAccusation> = {}): PeerFailureAccusation => ({
   ...{ peer: 'b', boot: 1, refutation: 0, cause: 'silent', isDead: false },
   ...change,
 });
-const does = (effects: readonly Effect[]) =>
+const does = (effects: readonly FailureDetectorAction[]) =>
   effects.filter((effect) => effect.do !== 'tell').map((effect) => effect.do);
 
 /** A node that knows b, c, d and e, and is connected to all of them. */
 class Observer {
   now = 0;
-  readonly detector = new Detector({ self: 'a', random: () => 0 }, 0);
+  readonly detector = new FailureDetector({ self: 'a', random: () => 0 }, 0);
   silent = new Set<string>();
-  readonly done: Effect[] = [];
+  readonly done: FailureDetectorAction[] = [];
 
   constructor(peers = ['b', 'c', 'd', 'e']) {
     for (const peer of peers) {
@@ -116,11 +122,11 @@ describe('the members’ detector', () => {
     const [alone, two, three] = [deadAfter([]), deadAfter(['c']), deadAfter(['c', 'd'])];
     expect(alone).toBeGreaterThan(two);
     expect(two).toBeGreaterThan(three);
-    expect(three).toBeGreaterThanOrEqual(2 * PROBE_MS);
+    expect(three).toBeGreaterThanOrEqual(2 * LIVENESS_PROBE_TIMEOUT_MS);
   });
 
   it('waits longer for a member that has refuted lately, up to a bound, unless its port is closed or it has started anew', () => {
-    const deadAfter = (before: (at: Observer) => void, cause: Accusation['cause'] = 'silent') => {
+    const deadAfter = (before: (at: Observer) => void, cause: PeerFailureAccusation['cause'] = 'silent') => {
       const at = new Observer();
       before(at);
       at.silent.add('b');
@@ -129,7 +135,7 @@ describe('the members’ detector', () => {
       for (const by of ['c', 'd', 'e']) at.detector.accused(by, accusation({ boot, refutation, cause }));
       while (at.liveness() === 'suspect') at.run(DETECTOR_TICK_MS);
       // In a tick in which it doubts itself it takes nobody for dead.
-      return Math.floor((at.now - since) / PROBE_MS) * PROBE_MS;
+      return Math.floor((at.now - since) / LIVENESS_PROBE_TIMEOUT_MS) * LIVENESS_PROBE_TIMEOUT_MS;
     };
     const refutes = (times: number, then?: (at: Observer) => void) => (at: Observer) => {
       for (let n = 1; n <= times; n++) at.detector.announced(word({ refutation: n, sequence: 1 + n }));
@@ -149,7 +155,7 @@ describe('the members’ detector', () => {
     for (let n = 1; n <= 9; n++) at.detector.announced(word({ refutation: n, sequence: 1 + n }));
     at.silent.add('b');
     while (!does(at.done).includes('probe')) at.run(DETECTOR_TICK_MS);
-    at.run(5 * PROBE_MS - DETECTOR_TICK_MS);
+    at.run(5 * LIVENESS_PROBE_TIMEOUT_MS - DETECTOR_TICK_MS);
     expect(at.liveness()).toBe('alive');
     at.run(DETECTOR_TICK_MS);
     expect(at.liveness()).toBe('suspect');
@@ -250,15 +256,15 @@ describe('the members’ detector', () => {
       { maxLength: 12 },
     );
     // What a member says under one number it says to everybody.
-    const said = (one: { boot: number; sequence: number; peer: string; leaves: boolean }): Word => ({
+    const said = (one: { boot: number; sequence: number; peer: string; leaves: boolean }): MemberLivenessClaim => ({
       ...one,
       refutation: one.sequence >> 1,
       leaves: one.sequence === 4,
     });
     fc.assert(
       fc.property(words, fc.infiniteStream(fc.nat()), (some, picks) => {
-        const see = (order: readonly Word[]) => {
-          const detector = new Detector({ self: 'a', random: () => 0 }, 0);
+        const see = (order: readonly MemberLivenessClaim[]) => {
+          const detector = new FailureDetector({ self: 'a', random: () => 0 }, 0);
           for (const one of order) detector.announced(one);
           return ['b', 'c'].map((peer) => [detector.get(peer)?.liveness, detector.get(peer)?.word]);
         };

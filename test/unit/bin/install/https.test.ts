@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { COORDINATOR_SOURCE } from '../../../../bin/coordinator-commands/source.js';
-import { withImport, withoutSite, withPrivateAdmin } from '../../../../bin/install/caddy.js';
-import { type HttpsFlags, planHttps, recordPath } from '../../../../bin/install/https-plan.js';
+import { COORDINATOR_OPTION_SOURCE } from '../../../../bin/coordinator-commands/source.js';
+import { addCaddyAdminSocket, addCaddySiteImport, removeCaddySiteImport } from '../../../../bin/install/caddy.js';
+import { getHttpsRecordPath, type HttpsFlags, planHttps } from '../../../../bin/install/https-plan.js';
 import { parseDomain } from '../../../../bin/install/https-settings.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -35,17 +35,19 @@ describe('a Caddyfile', () => {
   it.each(['', ':80 {\n}', '# Ours\n\n:80 {\n}\n', '# Ours\r\n{\r\n\tdebug\r\n}\r\n', '{$SITE} {\n}\n'])(
     '%j is restored exactly, whichever program is removed first',
     (text) => {
-      const both = withImport(withImport(withPrivateAdmin(text), 'node'), 'coordinator');
+      const both = addCaddySiteImport(addCaddySiteImport(addCaddyAdminSocket(text), 'node'), 'coordinator');
       expect(both.match(/^\{\s/gm)).toHaveLength(1);
-      expect(withImport(both, 'node')).toBe(both);
-      expect(withoutSite(both, 'node')).toContain('admin unix/');
-      expect(withoutSite(withoutSite(both, 'node'), 'coordinator')).toBe(text);
-      expect(withoutSite(withoutSite(both, 'coordinator'), 'node')).toBe(text);
+      expect(addCaddySiteImport(both, 'node')).toBe(both);
+      expect(removeCaddySiteImport(both, 'node')).toContain('admin unix/');
+      expect(removeCaddySiteImport(removeCaddySiteImport(both, 'node'), 'coordinator')).toBe(text);
+      expect(removeCaddySiteImport(removeCaddySiteImport(both, 'coordinator'), 'node')).toBe(text);
     },
   );
 
   it('keeps a site that was added after the import', () => {
-    expect(withoutSite(`${withImport('a.test {\n}', 'node')}b.test {\n}`, 'node')).toBe('a.test {\n}\nb.test {\n}');
+    expect(removeCaddySiteImport(`${addCaddySiteImport('a.test {\n}', 'node')}b.test {\n}`, 'node')).toBe(
+      'a.test {\n}\nb.test {\n}',
+    );
   });
 });
 
@@ -61,9 +63,9 @@ describe('the plan for an existing coordinator', () => {
     const identity = { peerId: 'peer', storeId: '0'.repeat(32), createdAt: new Date(0).toISOString() };
     DataFolder.create(join(root, 'data'), { kind: 'coordinator', ...identity });
     const install = (flags: HttpsFlags) => {
-      const plan = planHttps({ kind: 'coordinator', root, folder: '/data' }, COORDINATOR_SOURCE, flags);
+      const plan = planHttps({ kind: 'coordinator', root, folder: '/data' }, COORDINATOR_OPTION_SOURCE, flags);
       write(plan.record.configFile, JSON.stringify(plan.options));
-      write(recordPath('coordinator'), JSON.stringify(plan.record));
+      write(getHttpsRecordPath('coordinator'), JSON.stringify(plan.record));
       return plan;
     };
     return { write, install };

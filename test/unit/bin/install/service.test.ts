@@ -2,17 +2,22 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { END_NODE, MAINTAINER_SCRIPTS } from '../../../../bin/build/deb-scripts.js';
-import { meansService } from '../../../../bin/install/before-command.js';
-import { findService } from '../../../../bin/install/find-service.js';
-import { readUnit, unitText, userText, usualService } from '../../../../bin/install/service-files.js';
+import { MAINTAINER_SCRIPTS, STOP_NODE_SHELL_FUNCTION } from '../../../../bin/build/deb-scripts.js';
+import { shouldUseServiceFolder } from '../../../../bin/install/before-command.js';
+import { findInstalledService } from '../../../../bin/install/find-service.js';
+import {
+  getServiceDefaults,
+  parseSystemdUnit,
+  renderSystemdUnit,
+  renderSysusersEntry,
+} from '../../../../bin/install/service-files.js';
 import { scratchFolder } from '../../../support/processes.js';
 
-const service = { ...usualService('node'), command: ['/usr/bin/galaxy-node'] };
+const service = { ...getServiceDefaults('node'), command: ['/usr/bin/galaxy-node'] };
 
 describe('a unit', () => {
   it('gives back the user and the folder that it was written with, also with a space', () => {
-    expect(readUnit([unitText({ ...service, folder: '/srv/my galaxy' })])).toEqual({
+    expect(parseSystemdUnit([renderSystemdUnit({ ...service, folder: '/srv/my galaxy' })])).toEqual({
       user: 'galaxy-node',
       folder: '/srv/my galaxy',
     });
@@ -21,21 +26,21 @@ describe('a unit', () => {
   it('is read as an administrator writes it', () => {
     const text =
       '[Service]\nUser = galaxy\n#ExecStart=/bin/x --data /old\nExecStart=/bin/x start \\\n  --data=/srv/g --config /etc/g.yml\n';
-    expect(readUnit([text])).toEqual({ user: 'galaxy', folder: '/srv/g', config: '/etc/g.yml' });
-    expect(readUnit(['ExecStart=/bin/x start --data %S/galaxy'])).toBeUndefined();
-    expect(readUnit(['ExecStart=/bin/x start'])).toBeUndefined();
+    expect(parseSystemdUnit([text])).toEqual({ user: 'galaxy', folder: '/srv/g', config: '/etc/g.yml' });
+    expect(parseSystemdUnit(['ExecStart=/bin/x start --data %S/galaxy'])).toBeUndefined();
+    expect(parseSystemdUnit(['ExecStart=/bin/x start'])).toBeUndefined();
   });
 
   it.each(['/srv/a\nUser=root', '/srv/100%', '/srv/$HOME', '/srv/"a"'])('refuses the path %j', (folder) => {
-    expect(() => unitText({ ...service, folder })).toThrow(/cannot stand in a systemd unit/);
+    expect(() => renderSystemdUnit({ ...service, folder })).toThrow(/cannot stand in a systemd unit/);
   });
 
   it.each(['', 'root', 'a b', '-x', '0', 'a\nb'])('refuses the user %j', (user) => {
-    expect(() => userText({ kind: 'node', user })).toThrow(/cannot be the user/);
+    expect(() => renderSysusersEntry({ kind: 'node', user })).toThrow(/cannot be the user/);
   });
 
   it('lets a node find the npm beside a Node.js that is not on the usual PATH', () => {
-    expect(unitText({ ...service, programsFolder: '/opt/node/bin' })).toContain(
+    expect(renderSystemdUnit({ ...service, programsFolder: '/opt/node/bin' })).toContain(
       '\nEnvironment=PATH=/opt/node/bin:/usr/local/sbin:',
     );
   });
@@ -46,14 +51,18 @@ describe('a unit', () => {
     const folderAfter = (path: string, text: string) => {
       mkdirSync(dirname(join(root.path, path)), { recursive: true });
       writeFileSync(join(root.path, path), text);
-      return findService('node', root.path)?.folder;
+      return findInstalledService('node', root.path)?.folder;
     };
-    expect(folderAfter('usr/lib/systemd/system/galaxy-node.service', unitText(service))).toBe('/var/lib/galaxy-node');
-    expect(folderAfter('etc/systemd/system/galaxy-node.service', unitText({ ...service, folder: '/a' }))).toBe('/a');
+    expect(folderAfter('usr/lib/systemd/system/galaxy-node.service', renderSystemdUnit(service))).toBe(
+      '/var/lib/galaxy-node',
+    );
+    expect(folderAfter('etc/systemd/system/galaxy-node.service', renderSystemdUnit({ ...service, folder: '/a' }))).toBe(
+      '/a',
+    );
     expect(
       folderAfter('etc/systemd/system/galaxy-node.service.d/override.conf', 'ExecStart=\nExecStart=/x start --data /b'),
     ).toBe('/b');
-    expect(findService('coordinator', root.path)).toBeUndefined();
+    expect(findInstalledService('coordinator', root.path)).toBeUndefined();
   });
 });
 
@@ -64,7 +73,7 @@ it.each([
   ['init', false, true, true],
   ['init', false, false, false],
 ])('%s, with a folder of its own: %s, before init: %s, means the service: %s', (command, hasOwn, awaitsInit, means) => {
-  expect(meansService({ command, hasOwn, awaitsInit })).toBe(means);
+  expect(shouldUseServiceFolder({ command, hasOwn, awaitsInit })).toBe(means);
 });
 
 describe('the Debian package', () => {
@@ -77,7 +86,7 @@ describe('the Debian package', () => {
     const { path: cwd, remove } = scratchFolder();
     onTestFinished(remove);
     writeFileSync(join(cwd, 'node'), `#!/bin/sh\necho $1; [ $1 = ${known} ] && touch ended`, { mode: 0o755 });
-    const script = `systemctl() { [ ! -e ended ]; }\n${END_NODE}end_node ./node '${policy}'`;
+    const script = `systemctl() { [ ! -e ended ]; }\n${STOP_NODE_SHELL_FUNCTION}end_node ./node '${policy}'`;
     expect(spawnSync('sh', ['-c', script], { cwd, encoding: 'utf8' })).toMatchObject({ stdout: asked, status });
   });
 

@@ -1,15 +1,15 @@
 /** A game day finds broken promises too, and a node fails only when it may. The e2e test plays one on real processes. */
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../../coordinator/members/peer.js';
-import { Audit } from '../../../../coordinator/watch/audit.js';
-import { gradesOf, type Seen } from '../../../../coordinator/watch/grades.js';
-import { Faults } from '../../../../node/peers/faults.js';
-import { FAULT_DELAY_MS, type Fault } from '../../../../protocol/calls/fault.js';
+import { GameDayDataAudit } from '../../../../coordinator/watch/audit.js';
+import { type GameDayObservations, gradeGameDay } from '../../../../coordinator/watch/grades.js';
+import { GameDayFaultInjector } from '../../../../node/peers/faults.js';
+import { FAULT_DELAY_MS, type InjectedFault } from '../../../../protocol/calls/fault.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
-import { openGate } from '../../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../../protocol/trust/gater.js';
 import { ManualClock } from '../../../fixtures/coordinator/support.js';
 
-it.each<[Partial<Seen>, string]>([
+it.each<[Partial<GameDayObservations>, string]>([
   [{ nowMs: 1 }, 'waiting, waiting, waiting, waiting, waiting'],
   [{ nowMs: 1000 }, 'broken, broken, broken, broken, waiting'],
   [{ nowMs: 1000, cutMs: 10, noticedMs: 6 }, 'broken, broken, broken, broken, broken'],
@@ -23,8 +23,16 @@ it.each<[Partial<Seen>, string]>([
     'kept, not tested, not tested, not tested, not tested',
   ],
 ])('having seen %j, the grades are: %s', (change, verdicts) => {
-  const seen: Seen = { nowMs: 1000, isOver: false, cutMs: undefined, accounts: 2, files: 3, moved: 0, ...change };
-  const grades = gradesOf(seen, { noticeMs: 5, rehomeMs: 15, catchUpMs: 60, repairMs: 100 });
+  const seen: GameDayObservations = {
+    nowMs: 1000,
+    isOver: false,
+    cutMs: undefined,
+    accounts: 2,
+    files: 3,
+    moved: 0,
+    ...change,
+  };
+  const grades = gradeGameDay(seen, { noticeMs: 5, rehomeMs: 15, catchUpMs: 60, repairMs: 100 });
   expect(grades.map(({ verdict }) => verdict).join(', ')).toBe(verdicts);
 });
 
@@ -37,7 +45,7 @@ it('the audit finds a lost file, a missing copy, a short log and entries that we
   async function* each<T>(...items: T[]) {
     yield* items;
   }
-  const audit = new Audit(
+  const audit = new GameDayDataAudit(
     {
       registry: { list: () => ['a', 'b', 'c'].map(peer), get: peer },
       directory: { homedAt: () => each('ada'), homeOf: () => home },
@@ -71,7 +79,7 @@ describe('a node on a game day', () => {
   function node(isAllowed: boolean) {
     const clock = new ManualClock();
     const done: string[] = [];
-    const faults = new Faults(
+    const faults = new GameDayFaultInjector(
       { die: isAllowed ? () => done.push('died') : undefined, clock, log },
       { coordinator: 'c' },
     );
@@ -80,12 +88,12 @@ describe('a node on a game day', () => {
       disconnect: async (peer) => void done.push(peer),
       onPeer: () => () => {},
     });
-    const ask = async (peer: string, fault: Fault) => {
+    const ask = async (peer: string, fault: InjectedFault) => {
       const answer = await handle({ fault }, { peer, signal: new AbortController().signal });
       clock.advance(FAULT_DELAY_MS);
       return [answer, done];
     };
-    return { clock, ask, gate: faults.around(openGate) };
+    return { clock, ask, gate: faults.around(allowAllPeersGate) };
   }
 
   it('fails only when its option allows it, and only for the coordinator', async () => {

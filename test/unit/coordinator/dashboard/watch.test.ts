@@ -1,19 +1,29 @@
 /** The parts behind the operator's page, with time in the test's hands. */
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { Feed, PAGES_MAX, STALLED_UPDATES_MAX, UPDATE_MS } from '../../../../coordinator/dashboard/feed.js';
-import { newRecord, type Peer, rowOf, unchecked } from '../../../../coordinator/members/peer.js';
-import { drainViewOf } from '../../../../coordinator/watch/drain-watch.js';
+import {
+  DashboardFeed,
+  FEED_CLIENTS_MAX,
+  FEED_UPDATE_INTERVAL_MS,
+  STALLED_UPDATES_MAX,
+} from '../../../../coordinator/dashboard/feed.js';
+import {
+  createPeerRecord,
+  createUnverifiedUrlCheck,
+  type Peer,
+  toPeerRow,
+} from '../../../../coordinator/members/peer.js';
+import { estimateDrainProgress } from '../../../../coordinator/watch/drain-watch.js';
 import { EventLog } from '../../../../coordinator/watch/event-log.js';
 import { LoadHistory } from '../../../../coordinator/watch/load-history.js';
 import {
-  LINK_MS,
+  OPERATOR_LINK_LIFETIME_MS,
+  OPERATOR_SESSION_LIFETIME_MS,
+  OPERATOR_SESSIONS_MAX,
   OperatorSessions,
-  SESSION_MS,
-  SESSIONS_MAX,
 } from '../../../../coordinator/watch/operator-sessions.js';
-import type { NodeRow, Update } from '../../../../coordinator/watch/views.js';
-import { Ways } from '../../../../coordinator/watch/ways.js';
+import { TrafficFlowCounter } from '../../../../coordinator/watch/traffic-flows.js';
+import type { DashboardFeedUpdate, NodeRow } from '../../../../coordinator/watch/views.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { ManualClock, MemoryStore } from '../../../fixtures/coordinator/support.js';
@@ -22,8 +32,13 @@ describe('the feed', () => {
   function world() {
     const clock = new ManualClock();
     const row = (peerId: string): NodeRow => {
-      const peer = { record: newRecord(peerId, 0), presence: 'alive', presenceReason: 'heard', url: unchecked(null) };
-      return { ...rowOf(peer as Peer), accounts: 0, problem: null };
+      const peer = {
+        record: createPeerRecord(peerId, 0),
+        presence: 'alive',
+        presenceReason: 'heard',
+        url: createUnverifiedUrlCheck(null),
+      };
+      return { ...toPeerRow(peer as Peer), accounts: 0, problem: null };
     };
     const state = { nodes: [row('a'), row('b')], looks: 0 };
     const summary = {
@@ -38,7 +53,7 @@ describe('the feed', () => {
       state.looks += 1;
       return { nodes: state.nodes, summary };
     };
-    const feed = new Feed({ look, ways: () => [], clock });
+    const feed = new DashboardFeed({ look, ways: () => [], clock });
     const open = (highWaterMark = 1e6) => {
       const line = new PassThrough({ highWaterMark });
       feed.add(line, () => true);
@@ -46,14 +61,15 @@ describe('the feed', () => {
     };
     return { clock, state, row, feed, open };
   }
-  const last = (line: PassThrough): Update => JSON.parse(String(line.read()).trim().split('data: ').at(-1) ?? '');
+  const last = (line: PassThrough): DashboardFeedUpdate =>
+    JSON.parse(String(line.read()).trim().split('data: ').at(-1) ?? '');
 
   it('sends everything first, and then only the fields that changed', () => {
     const { clock, state, row, open } = world();
     const line = open();
     expect(last(line)).toMatchObject({ isWhole: true, nodes: state.nodes, summary: { network: 'n' } });
     state.nodes = [{ ...row('a'), running: 3, lastHeardMs: 77, isBehind: true }];
-    clock.advance(UPDATE_MS);
+    clock.advance(FEED_UPDATE_INTERVAL_MS);
     expect(last(line)).toEqual({
       now: clock.now(),
       isWhole: false,
@@ -66,25 +82,25 @@ describe('the feed', () => {
     const { clock, state, open } = world();
     const [slow, stuck] = [open(1), open(1)];
     const held = stuck.writableLength;
-    clock.advance(5 * UPDATE_MS);
+    clock.advance(5 * FEED_UPDATE_INTERVAL_MS);
     expect(stuck.writableLength).toBe(held);
     const drained = new Promise((resolve) => slow.once('drain', resolve));
     slow.read();
     await drained;
-    clock.advance(UPDATE_MS);
+    clock.advance(FEED_UPDATE_INTERVAL_MS);
     expect(last(slow).isWhole).toBe(true);
-    clock.advance((STALLED_UPDATES_MAX + 3) * UPDATE_MS);
+    clock.advance((STALLED_UPDATES_MAX + 3) * FEED_UPDATE_INTERVAL_MS);
     expect(stuck.destroyed).toBe(true);
     slow.destroy();
-    clock.advance(UPDATE_MS);
+    clock.advance(FEED_UPDATE_INTERVAL_MS);
     const { looks } = state;
-    clock.advance(10 * UPDATE_MS);
+    clock.advance(10 * FEED_UPDATE_INTERVAL_MS);
     expect(state.looks).toBe(looks);
   });
 
   it('has a bound on pages', () => {
     const { feed, open } = world();
-    for (let page = 0; page < PAGES_MAX; page++) open();
+    for (let page = 0; page < FEED_CLIENTS_MAX; page++) open();
     expect(() => feed.assertRoom()).toThrow('open 64 times');
   });
 });
@@ -93,16 +109,17 @@ it('links and sessions expire, the oldest session makes room, and the store hold
   const [clock, store] = [new ManualClock(), new MemoryStore()];
   const sessions = new OperatorSessions({ store, clock, random });
   const late = sessions.newLink();
-  clock.advance(LINK_MS);
+  clock.advance(OPERATOR_LINK_LIFETIME_MS);
   await expect(sessions.signIn(late.secret)).rejects.toMatchObject({ code: 'dashboard/bad-link' });
   const made: { cookie: string; key: string }[] = [];
-  for (let count = 0; count <= SESSIONS_MAX; count++) made.push(await sessions.signIn(sessions.newLink().secret));
+  for (let count = 0; count <= OPERATOR_SESSIONS_MAX; count++)
+    made.push(await sessions.signIn(sessions.newLink().secret));
   const again = new OperatorSessions({ store: store.restart(), clock, random });
   await again.start();
   const valid = () => made.map(({ cookie, key }) => again.find(cookie, key) !== undefined);
-  expect(valid()).toEqual([false, ...Array(SESSIONS_MAX).fill(true)]);
+  expect(valid()).toEqual([false, ...Array(OPERATOR_SESSIONS_MAX).fill(true)]);
   expect([...store.data].join()).not.toMatch(new RegExp(made.flatMap(Object.values).join('|')));
-  clock.advance(SESSION_MS);
+  clock.advance(OPERATOR_SESSION_LIFETIME_MS);
   expect(valid()).not.toContain(true);
 });
 
@@ -139,7 +156,7 @@ it('the load history keeps the highest value of a step, leaves gaps, and forgets
 
 it('ways count visitors and not requests, by coarse places, and fade', () => {
   const clock = new ManualClock();
-  const ways = new Ways(clock);
+  const ways = new TrafficFlowCounter(clock);
   for (let request = 0; request < 2000; request++)
     ways.add(`192.0.2.${request % 200}`, { lat: 59.33, lon: 18.07 }, 'a');
   const [way, ...others] = ways.list();
@@ -155,7 +172,7 @@ it('a drain is estimated by its slowest step, and not at all while a step stands
     { atMs: 10_000, accounts: 8, bytes: 1000, jobs: 0 },
     { atMs: 20_000, accounts: 5, bytes: 900, jobs: 0 },
   ];
-  const view = drainViewOf({ since: 0, most: {}, looks });
+  const view = estimateDrainProgress({ since: 0, most: {}, looks });
   expect([view.leftMs, view.steps.map(({ state }) => state)]).toEqual([90_000, ['going', 'done', 'going', 'waiting']]);
-  expect(drainViewOf({ since: 0, most: {}, looks: looks.slice(0, 2) }).leftMs).toBeNull();
+  expect(estimateDrainProgress({ since: 0, most: {}, looks: looks.slice(0, 2) }).leftMs).toBeNull();
 });

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { checkEmail, checkPassword, checkUsername } from '../../../../node/accounts/account-rules.js';
-import { accountOfApiKey, newApiKey, openSealer, Sealer } from '../../../../node/accounts/auth/api-keys.js';
-import { Attempts } from '../../../../node/accounts/auth/attempts.js';
+import { accountOfApiKey, loadSecretCipher, newApiKey, SecretCipher } from '../../../../node/accounts/auth/api-keys.js';
+import { SignInThrottle } from '../../../../node/accounts/auth/attempts.js';
 import { Passwords } from '../../../../node/accounts/auth/passwords.js';
 import { type SessionIssuers, Sessions } from '../../../../node/accounts/auth/session.js';
 import { LocalDirectory } from '../../../../node/accounts/local-directory.js';
@@ -45,7 +45,7 @@ describe('the rules of names', () => {
 
 describe('the sealer', () => {
   it('opens what it sealed, for the same owner only, and never what was changed', () => {
-    const sealer = new Sealer(random.bytes(32), { random });
+    const sealer = new SecretCipher(random.bytes(32), { random });
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme', maxLength: 100 }), fc.nat(), (text, at) => {
         const sealed = sealer.seal(text, ACCOUNT);
@@ -63,27 +63,27 @@ describe('the sealer', () => {
 
   it('keeps its key in a file that only the owner reads, and finds it again', async () => {
     const file = join(folder, 'sealing.key');
-    const sealed = (await openSealer(file, { random })).seal('a key', ACCOUNT);
+    const sealed = (await loadSecretCipher(file, { random })).seal('a key', ACCOUNT);
     expect((await stat(file)).mode % 0o1000).toBe(0o600);
-    expect((await openSealer(file, { random })).open(sealed, ACCOUNT)).toBe('a key');
+    expect((await loadSecretCipher(file, { random })).open(sealed, ACCOUNT)).toBe('a key');
   });
 
   it('makes one key when several processes start at once', async () => {
     const file = join(folder, 'sealing.key');
-    const opened = await Promise.all([1, 2, 3].map(() => openSealer(file, { random })));
-    const again = await openSealer(file, { random });
+    const opened = await Promise.all([1, 2, 3].map(() => loadSecretCipher(file, { random })));
+    const again = await loadSecretCipher(file, { random });
     for (const sealer of opened) expect(again.open(sealer.seal('x', ACCOUNT), ACCOUNT)).toBe('x');
     expect(await readdir(folder)).toEqual(['sealing.key']);
   });
 
   it('refuses a file that others can read or that holds something else', async () => {
     const file = join(folder, 'sealing.key');
-    await openSealer(file, { random });
+    await loadSecretCipher(file, { random });
     await chmod(file, 0o644);
-    await expect(openSealer(file, { random })).rejects.toMatchObject({ code: 'accounts/key-file' });
+    await expect(loadSecretCipher(file, { random })).rejects.toMatchObject({ code: 'accounts/key-file' });
     await rm(file);
     await writeFile(file, 'nonsense', { mode: 0o600 });
-    await expect(openSealer(file, { random })).rejects.toMatchObject({ code: 'accounts/key-file' });
+    await expect(loadSecretCipher(file, { random })).rejects.toMatchObject({ code: 'accounts/key-file' });
     expect(await readFile(file, 'utf8')).toBe('nonsense');
   });
 });
@@ -120,7 +120,7 @@ describe('passwords', () => {
 describe('failed sign-ins', () => {
   it('lock one login for one address, and an address after many logins, for a while', () => {
     const clock = new ManualClock();
-    const attempts = new Attempts({ clock });
+    const attempts = new SignInThrottle({ clock });
     for (let n = 0; n < 10; n++) attempts.failed('ada', '10.0.0.1');
     expect(attempts.allowed('ADA', '10.0.0.1')).toBe(false);
     expect(attempts.allowed('ada', '10.0.0.2')).toBe(true);
@@ -132,7 +132,7 @@ describe('failed sign-ins', () => {
   });
 
   it('are forgotten for a login that succeeds, and never fill the memory', () => {
-    const attempts = new Attempts({ clock: new ManualClock() });
+    const attempts = new SignInThrottle({ clock: new ManualClock() });
     for (let n = 0; n < 9; n++) attempts.failed('ada', 'a');
     attempts.succeeded('ada', 'a');
     attempts.failed('ada', 'a');

@@ -1,8 +1,12 @@
 /** The pure rules for sign-ups and addresses. */
 import { expect, it } from 'vitest';
-import { NO_RULES, needsVerification, refusalOf } from '../../../../node/accounts/admission/policy.js';
+import {
+  getAdmissionError,
+  needsVerification,
+  OPEN_ADMISSION_RULES,
+} from '../../../../node/accounts/admission/policy.js';
 
-const rules = { ...NO_RULES, 'accounts.emailDomains': ['Uni.example', '*.lab.example', 'bücher.example'] };
+const rules = { ...OPEN_ADMISSION_RULES, 'accounts.emailDomains': ['Uni.example', '*.lab.example', 'bücher.example'] };
 
 it.each([
   ['ada@UNI.example', true],
@@ -18,17 +22,17 @@ it.each([
   ['ada@un\u0456.example', false],
 ])('the domain list allows %s: %s', (email, isAllowed) => {
   for (const action of ['sign-up', 'change-email'] as const) {
-    expect(refusalOf(rules, { action, email, source: 'user' }) === undefined).toBe(isAllowed);
-    expect(refusalOf(rules, { action, email, source: 'admin' })).toBeUndefined();
+    expect(getAdmissionError(rules, { action, email, source: 'user' }) === undefined).toBe(isAllowed);
+    expect(getAdmissionError(rules, { action, email, source: 'admin' })).toBeUndefined();
   }
 });
 
 it('requires a link for addresses that nobody vouches for, if mail can be sent', () => {
   const sources = ['user', 'provider', 'verifying-provider', 'admin'] as const;
-  const verified = (given: typeof NO_RULES) => sources.filter((source) => needsVerification(given, source));
+  const verified = (given: typeof OPEN_ADMISSION_RULES) => sources.filter((source) => needsVerification(given, source));
   const mail = { 'mail.server': '127.0.0.1:25' };
   expect(verified(rules)).toEqual([]);
-  expect(verified({ ...NO_RULES, ...mail })).toEqual(['user']);
+  expect(verified({ ...OPEN_ADMISSION_RULES, ...mail })).toEqual(['user']);
   expect(verified({ ...rules, ...mail })).toEqual(['user', 'provider']);
   expect(verified({ ...rules, ...mail, 'accounts.verifyEmail': false })).toEqual([]);
 });

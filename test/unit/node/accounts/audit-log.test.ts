@@ -1,7 +1,7 @@
 /** The audit log's bounds, folding and attribution. */
 import { expect, it, vi } from 'vitest';
-import { AuditLog, FOLD_MS } from '../../../../node/accounts/audit-log.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { AUDIT_DEDUP_WINDOW_MS, AuditLog } from '../../../../node/accounts/audit-log.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
@@ -29,17 +29,17 @@ it('folds identical reads for an hour', async () => {
   const { audit, clock, numbers } = await open();
   const read = (actor: string) => audit.record({ type: 'read', actor, owner: 'o', kind: 'dataset', id: 'd' });
   await Promise.all([read('a'), read('a'), read('b')]);
-  clock.now = () => FOLD_MS;
+  clock.now = () => AUDIT_DEDUP_WINDOW_MS;
   await read('a');
   expect(await numbers({ id: 'a' })).toEqual([3, 1]);
-  expect(await numbers({ since: FOLD_MS })).toEqual([3]);
+  expect(await numbers({ since: AUDIT_DEDUP_WINDOW_MS })).toEqual([3]);
 });
 
 it('keeps the actors of concurrent work apart, and forgets each at its end', async () => {
   const { audit } = await open();
   const work = (actor: string) =>
     audit.withActor({ actor }, async (end) => {
-      await nextTurn();
+      await yieldToEventLoop();
       await audit.record({ type: 'permission', owner: actor });
       end();
       await audit.record({ type: 'account' });

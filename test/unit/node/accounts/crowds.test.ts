@@ -1,11 +1,11 @@
 /** Many sign-ins at once: right passwords wait their turn, and wrong ones get no further than one after the other would. */
 import { expect, it } from 'vitest';
-import { Logins, type LoginsDeps } from '../../../../node/accounts/auth/logins.js';
+import { LoginVerifier, type LoginVerifierDeps } from '../../../../node/accounts/auth/logins.js';
 import { directoryErrors } from '../../../../protocol/calls/directory-errors.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-function open(work: () => Promise<void> = nextTurn) {
+function open(work: () => Promise<void> = yieldToEventLoop) {
   const clock = new ManualClock();
   const checks = { running: 0, most: 0 };
   const signIn = async (_login: string, password: string) => {
@@ -15,9 +15,9 @@ function open(work: () => Promise<void> = nextTurn) {
     if (password !== 'right') throw directoryErrors(password === 'unlucky' ? 'busy' : 'wrong-password');
     return {};
   };
-  const hasher = { hash: () => nextTurn().then(() => 'hash'), verify: async () => true };
-  const deps = { directory: { signIn }, clock, hasher } as unknown as LoginsDeps;
-  const logins = new Logins(deps, { memoryKiB: 8, iterations: 1, parallelism: 1 });
+  const hasher = { hash: () => yieldToEventLoop().then(() => 'hash'), verify: async () => true };
+  const deps = { directory: { signIn }, clock, hasher } as unknown as LoginVerifierDeps;
+  const logins = new LoginVerifier(deps, { memoryKiB: 8, iterations: 1, parallelism: 1 });
   /** How often each outcome came. */
   const crowd = async (
     size: number,

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Identities } from '../../../../node/accounts/auth/identities.js';
+import { LinkedIdentities } from '../../../../node/accounts/auth/identities.js';
 import { LocalDirectory } from '../../../../node/accounts/local-directory.js';
-import type { Draft } from '../../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -30,11 +30,11 @@ it('one question tells that nobody has an identity, and one more for each time t
   let questions = 0;
   const linked = new Map<unknown, object>();
   const view = { list: () => linked.values() } as unknown as AccountView;
-  const identities = new Identities({
+  const identities = new LinkedIdentities({
     accountLog: {
       view: async () => view,
       append: async (_account, decide) => {
-        for (const { type, payload } of decide(view) as Draft[]) {
+        for (const { type, payload } of decide(view) as DraftEntry[]) {
           linked.set(payload.id, { ...linked.get(payload.id), ...payload, revoked: type === 'identity.unlinked' });
         }
         return { entries: [], view };

@@ -1,18 +1,18 @@
 /** A real node with many accounts: which of them a start, a stranger and an administrator bring into memory. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { userSummaries } from '../../../../node/accounts/user-summary.js';
+import { listUserSummaries } from '../../../../node/accounts/user-summary.js';
 import { openNodeCore } from '../../../../node/app/core.js';
 import { createNode, type GalaxyNode } from '../../../../node/node.js';
 import { NODE_OPTIONS } from '../../../../node/options.js';
-import type { Draft } from '../../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
-import { levelStores } from '../../../../protocol/runtime/store/store.js';
+import { levelStoreFactory } from '../../../../protocol/runtime/store/store.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
 import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
 import {
@@ -44,7 +44,7 @@ let loadedAtStart: number[];
 
 const takeLoaded = () => count.take().map((account) => accounts.indexOf(account));
 
-function thingsOf(user: number): Draft[] {
+function thingsOf(user: number): DraftEntry[] {
   const [history, job, dataset] = [historyOf(user), jobOf(user), hex(0x3000 + user)];
   const submitted = jobSubmitted(job, dataset);
   const invocation = { id: hex(0x4000), createdAt: 1, workflow: hex(1), version: hex(2), history, inputs: {} };
@@ -88,7 +88,10 @@ beforeAll(async () => {
   await core.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), value: 'damaged' }]);
   await core.lifecycle.stop();
 
-  const stores = { ...levelStores, open: async (folder: string) => count.wrap(await levelStores.open(folder)) };
+  const stores = {
+    ...levelStoreFactory,
+    open: async (folder: string) => count.wrap(await levelStoreFactory.open(folder)),
+  };
   const executor = { slots: () => 1, free: () => 1, isReady: () => true, run: () => true };
   const createExecutor = () => ({ ...executor, cancel: () => {}, onFree: () => () => {} });
   const given = { ...runtime, clock: systemClock, stores, createExecutor };
@@ -131,7 +134,7 @@ it('a foreign id reads its owner, and an unknown one nobody', async () => {
 
 it('lists of users and names read no account', async () => {
   const { accounts: all } = node.parts;
-  const summaries = await userSummaries(all);
+  const summaries = await listUserSummaries(all);
   expect(summaries).toHaveLength(USERS);
   expect(summaries[0]).toMatchObject({ username: `user${USERS - 1}`, bytes: USERS, histories: 1, openJobs: 0 });
   expect((await get('/api/users?f_name=user17', keys.admin)).body).toMatchObject([{ id: accounts[17] }]);

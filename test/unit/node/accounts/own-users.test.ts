@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isOwnUser, type OwnUserFacts } from '../../../../node/accounts/own-users.js';
+import { isOwnInstitutionUser, type UserOriginInfo } from '../../../../node/accounts/own-users.js';
 import type { Credential } from '../../../../protocol/trust/credential.js';
 
 const nodes = [
@@ -13,7 +13,7 @@ const members = {
 };
 const DRAWN = 2 ** 17;
 
-it.each<[string, boolean, number, Partial<OwnUserFacts>]>([
+it.each<[string, boolean, number, Partial<UserOriginInfo>]>([
   ['at a stand-alone node', true, DRAWN, { self: undefined }],
   ['here', true, 1, { members: undefined }],
   ['here before joining', true, DRAWN, { isFromBeforeJoining: true }],
@@ -24,7 +24,7 @@ it.each<[string, boolean, number, Partial<OwnUserFacts>]>([
   ['at an unknown node', false, DRAWN, {}],
 ])('a user who signed up %s is our own: %s', (_where, expected, nodeNumber, facts) => {
   const account = (nodeNumber << 5).toString(16).padStart(16, '0');
-  expect(isOwnUser(account, { self: nodes[0], isFromBeforeJoining: false, origin: undefined, members, ...facts })).toBe(
-    expected,
-  );
+  expect(
+    isOwnInstitutionUser(account, { self: nodes[0], isFromBeforeJoining: false, origin: undefined, members, ...facts }),
+  ).toBe(expected);
 });

@@ -1,6 +1,6 @@
 /** What a visitor made, in the log of the account that she signed in to. */
 import { afterEach, expect, it } from 'vitest';
-import { takingAlong } from '../../../../node/accounts/taking-along.js';
+import { prepareAnonymousDataCopy } from '../../../../node/accounts/anonymous-data-copy.js';
 import {
   ACCOUNT,
   datasetCreated,
@@ -23,7 +23,7 @@ it('everything but what is about her account comes along, of whatever kind, and 
     { type: 'page.created', payload: { id: PAGE, createdAt: 1, title: `of ${DATASET}`, history: HISTORY } },
     { type: 'key.created', payload: { id: KEY, hash: 'f'.repeat(64), sealed: 'x', createdAt: 1 } },
   ]);
-  const drafts = await takingAlong(log, ACCOUNT, OTHER);
+  const drafts = await prepareAnonymousDataCopy(log, ACCOUNT, OTHER);
   const { view } = await log.append(OTHER, drafts);
   const [[history], [dataset], [page]] = [[...view.list('history')], [...view.list('dataset')], [...view.list('page')]];
   expect(dataset?.history).toBe(history?.id);

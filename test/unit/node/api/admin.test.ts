@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { limitOf, parseAmount } from '../../../../node/accounts/quotas.js';
+import { computeQuotaLimit, parseQuotaAmount } from '../../../../node/accounts/quotas.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -63,7 +63,7 @@ it('a quota is the default, or given to users and groups, and is shown where it 
 });
 
 it('an amount is read as people write it', () => {
-  expect(['99 gb', '0.2T', '10000MB', '12', 'Unlimited', '.01 TB'].map(parseAmount)).toEqual([
+  expect(['99 gb', '0.2T', '10000MB', '12', 'Unlimited', '.01 TB'].map(parseQuotaAmount)).toEqual([
     99 * 2 ** 30,
     219902325555,
     10000 * 2 ** 20,
@@ -71,17 +71,17 @@ it('an amount is read as people write it', () => {
     null,
     10995116277,
   ]);
-  expect(['', '-1', '1 XB', '1e9', 'GB', '9999999 EB'].map(parseAmount)).toEqual(Array(6).fill(undefined));
+  expect(['', '-1', '1 XB', '1e9', 'GB', '9999999 EB'].map(parseQuotaAmount)).toEqual(Array(6).fill(undefined));
 });
 
 it('the largest given amount counts, then what is added and taken away', () => {
   const is = (amount: number | null) => ({ operation: '=' as const, amount });
-  expect(limitOf([], undefined)).toBeUndefined();
-  expect(limitOf([], is(5))).toBe(5);
-  expect(limitOf([is(7), is(9)], is(50))).toBe(9);
-  expect(limitOf([is(7), is(null)], is(5))).toBeUndefined();
+  expect(computeQuotaLimit([], undefined)).toBeUndefined();
+  expect(computeQuotaLimit([], is(5))).toBe(5);
+  expect(computeQuotaLimit([is(7), is(9)], is(50))).toBe(9);
+  expect(computeQuotaLimit([is(7), is(null)], is(5))).toBeUndefined();
   expect(
-    limitOf(
+    computeQuotaLimit(
       [
         { operation: '+', amount: 3 },
         { operation: '-', amount: 10 },

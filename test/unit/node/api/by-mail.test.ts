@@ -1,6 +1,6 @@
 /** What users get by e-mail: a link for a new password, word of finished jobs; and what they send: reports of failed ones. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { FoldedView } from '../../../../protocol/log/view.js';
+import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 
@@ -89,7 +89,7 @@ it('the end of a job goes through no letters that were sent', async () => {
   const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
   const inputs = { input1: { src: 'hda', id: data }, send_email_notification: true };
   const { body } = await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs });
-  const list = vi.spyOn(FoldedView.prototype, 'list');
+  const list = vi.spyOn(MaterialisedAccountView.prototype, 'list');
   await api.jobs.finish(ben.account, body.jobs[0].id, { out_file1: 'a\n' });
   await nextLetter(since);
   const kinds = list.mock.calls.map(([kind]) => kind);

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { BUNDLED_TOOLS, createToolbox } from '../../../../node/toolbox/toolbox.js';
+import { BUNDLED_TOOLS_FOLDER, createToolbox } from '../../../../node/toolbox/toolbox.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -27,7 +27,7 @@ beforeAll(async () => {
   });
   await new Promise<void>((done) => inner.listen(0, '127.0.0.1', done));
   const datatypes = createDatatypes();
-  const wrapper = `${BUNDLED_TOOLS}/get_data/${TOOL}.xml`;
+  const wrapper = `${BUNDLED_TOOLS_FOLDER}/get_data/${TOOL}.xml`;
   const toolbox = await createToolbox({ datatypes, log: silentLogger }, { folders: [wrapper], bundled: false });
   expect(toolbox.problems()).toEqual([]);
   api = await openTestApi({}, datatypes, toolbox);

@@ -1,6 +1,6 @@
 /** What scripts do with single datasets and lists, beside reading and changing them. */
 import { afterEach, expect, it } from 'vitest';
-import { draftOf } from '../../../../protocol/account/entries.js';
+import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -102,7 +102,7 @@ it('an extra file is read by its path, as much of it as is asked for', async () 
     content,
     access: [ana.account],
   };
-  await core.log.append(ana.account, () => [draftOf('dataset.created', said)]);
+  await core.log.append(ana.account, () => [createDraftEntry('dataset.created', said)]);
   const url = `/api/datasets/${id}/extra_files/raw/images/a%20b.svg`;
   expect(await ana.get(url)).toMatchObject({ status: 200, text: '<svg/> of it' });
   expect((await ana.get(url)).headers['content-security-policy']).toMatch(/^sandbox/);

@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import { expect, it } from 'vitest';
-import { directUrlFor } from '../../../../node/api/entrance/direct-transfers.js';
+import { getDirectTransferUrl } from '../../../../node/api/entrance/direct-transfers.js';
 import type { ApiContext } from '../../../../node/api/http/route-file.js';
 
 const PUBLIC_CLIENT = '130.238.0.1';
@@ -18,7 +18,7 @@ function isSentTo(directUrl: string, client: string, headers = {}): boolean {
     options: { 'network.directBytesMin': 1, publicUrl: directUrl },
     server: { detour: () => ({ routes: { directUrl } }) },
   } as unknown as ApiContext;
-  return directUrlFor(request, context, 1) === directUrl;
+  return getDirectTransferUrl(request, context, 1) === directUrl;
 }
 
 it.each(['10.0.0.5', '[fd00::5]', 'node1', 'galaxy.internal'])('sends only private clients to %s', (host) => {

@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import type { FastifyInstance } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { isWithin, refuseDeepText } from '../../../../protocol/runtime/json-bounds.js';
+import { assertJsonTextDepth, isWithinJsonLimits } from '../../../../protocol/runtime/json-bounds.js';
 import { openDoor } from '../../../fixtures/node/api/auth/door.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
@@ -75,8 +75,8 @@ it('the depth of a text is that of its value, whatever its strings hold', () => 
     ),
   }));
   const agrees = fc.property(value, fc.integer({ min: 1, max: 4 }), (one, depthMax) => {
-    const scan = () => refuseDeepText(JSON.stringify(one), 'It', depthMax);
-    if (isWithin(one, { depthMax })) scan();
+    const scan = () => assertJsonTextDepth(JSON.stringify(one), 'It', depthMax);
+    if (isWithinJsonLimits(one, { depthMax })) scan();
     else expect(scan).toThrow('nested deeper');
   });
   fc.assert(agrees, { seed: 53, numRuns: 500 });

@@ -2,10 +2,10 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { RequestEffects } from '../../../../node/api/http/effects.js';
+import { RequestEffectTracker } from '../../../../node/api/http/effects.js';
 
 /** The request's work is one change, which it makes at `change`. */
-function begin(effects: RequestEffects, method: string) {
+function begin(effects: RequestEffectTracker, method: string) {
   const request = { method, headers: {} } as FastifyRequest;
   const raw = new EventEmitter();
   let goOn = () => {};
@@ -28,7 +28,7 @@ describe('the effects of a request', () => {
 
   it('are told from those of others, whichever ends first, and cost nothing when the last has ended', async () => {
     const disable = vi.spyOn(AsyncLocalStorage.prototype, 'disable');
-    const effects = new RequestEffects();
+    const effects = new RequestEffectTracker();
     for (let round = 0; round < 2; round++) {
       const requests = [begin(effects, 'POST'), begin(effects, 'PUT'), begin(effects, 'DELETE')] as const;
       requests[0].end();
@@ -43,7 +43,7 @@ describe('the effects of a request', () => {
 
   it('are not followed where nobody asks, and then it is never said that there were none', () => {
     const run = vi.spyOn(AsyncLocalStorage.prototype, 'run');
-    const requests = [begin(new RequestEffects(), 'GET'), begin(new RequestEffects(() => false), 'POST')];
+    const requests = [begin(new RequestEffectTracker(), 'GET'), begin(new RequestEffectTracker(() => false), 'POST')];
     expect(requests.map(({ hasNone }) => hasNone())).toEqual([false, false]);
     expect(run).not.toHaveBeenCalled();
   });

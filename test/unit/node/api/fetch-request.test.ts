@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { planTargets as plan, planFetch } from '../../../../node/api/uploads/fetch-request.js';
+import { planFetchTargets as plan, planFetchItems } from '../../../../node/api/uploads/fetch-request.js';
 import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
 
@@ -8,7 +8,7 @@ const hdas = { destination: { type: 'hdas' } };
 const none = () => false;
 
 it('files are counted over all targets, as the form numbers them', () => {
-  const items = planFetch({
+  const items = planFetchItems({
     targets: JSON.stringify([
       { ...hdas, elements: [{ src: 'files', name: 'a' }, { src: 'pasted', paste_content: 'x' }, { src: 'files' }] },
       { ...hdas, items: [{ src: 'files', ext: 'bed', dbkey: 'hg19' }] },
@@ -23,7 +23,7 @@ it('files are counted over all targets, as the form numbers them', () => {
 
 it('a wish for one element wins over that for its target, and that over the request', () => {
   const pasted = { src: 'pasted', paste_content: 'x' };
-  const [one, two, three] = planFetch({
+  const [one, two, three] = planFetchItems({
     auto_decompress: true,
     targets: [
       { ...hdas, auto_decompress: false, elements: [{ ...pasted, auto_decompress: 'true' }, pasted] },
@@ -64,7 +64,10 @@ it('null leaves line ends as they are, and files of upload1 are unpacked unless 
     autoDecompress: false,
   });
   const element = { src: 'files', to_posix_lines: null, info: 'from plate 7' };
-  const fetched = planFetch({ to_posix_lines: true, targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
+  const fetched = planFetchItems({
+    to_posix_lines: true,
+    targets: [{ ...hdas, elements: [element, { src: 'files' }] }],
+  });
   expect(fetched).toMatchObject([{ toPosixLines: false, info: 'from plate 7' }, { toPosixLines: true }]);
 });
 
@@ -74,7 +77,7 @@ it('extra files go with their dataset, in folders as they are nested', () => {
     src: 'files',
     extra_files: { elements: [text('Log'), { name: 'images', elements: [{ src: 'files', name: 'a.png' }] }] },
   };
-  const [main, next] = planFetch({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
+  const [main, next] = planFetchItems({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
   expect(main?.extra).toEqual([
     { path: 'Log', source: { kind: 'text', text: 'Log' } },
     { path: 'images/a.png', source: { kind: 'upload', index: 1 } },
@@ -82,7 +85,7 @@ it('extra files go with their dataset, in folders as they are nested', () => {
   expect(next).toMatchObject({ source: { index: 2 } });
   for (const name of ['../a', '/etc/passwd', 'a//b', '']) {
     const extra_files = { elements: [text(name)] };
-    expect(() => planFetch({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }), name).toThrow(
+    expect(() => planFetchItems({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }), name).toThrow(
       'relative',
     );
   }
@@ -100,7 +103,7 @@ it('a URL is one where Galaxy takes it for one: as a source, and in the form eac
   for (const text of ['see http://a/b', 'a\nhttp://a/b', 'http:', '>seq1\nACGT']) {
     expect(form(text)).toEqual([{ kind: 'text', text }]);
   }
-  const fetched = (element: object) => planFetch({ targets: [{ ...hdas, elements: [element] }] })[0];
+  const fetched = (element: object) => planFetchItems({ targets: [{ ...hdas, elements: [element] }] })[0];
   expect(fetched({ src: 'pasted', paste_content: 'http://a/b' })?.source).toEqual({ kind: 'text', text: 'http://a/b' });
   expect(fetched({ src: 'url', url: 'base64://aGVsbG8=' })).toMatchObject({
     name: 'Pasted Entry',
@@ -133,7 +136,9 @@ it('elements of a collection stand in the lists that they are nested in, in a hi
     { name: '', source: { index: 0 }, place: { ...place, around: ['one'] } },
     { name: '2', toPosixLines: false, place: { ...place, around: [] }, hashes: [{ algorithm: 'md5', value: 'AB12' }] },
   ]);
-  expect(planFetch({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(Array(3).fill(undefined));
+  expect(planFetchItems({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(
+    Array(3).fill(undefined),
+  );
 });
 
 it('an archive is a place for what is in it: a target’s own for all, an element’s under its name', () => {
@@ -165,7 +170,9 @@ it('an archive is a place for what is in it: a target’s own for all, an elemen
 it('a composite dataset is a page with its files beside it, under the names that tools expect', () => {
   const part = (name: string | null) => ({ src: 'pasted', paste_content: 'x', name });
   const composite = (ext: string, parts: object[], more: object = {}) =>
-    planFetch({ targets: [{ ...hdas, items: [{ src: 'composite', ext, composite: { items: parts }, ...more }] }] })[0];
+    planFetchItems({
+      targets: [{ ...hdas, items: [{ src: 'composite', ext, composite: { items: parts }, ...more }] }],
+    })[0];
   const bed = composite('pbed', [part('my.fam'), part(null), part('my.bim')], { metadata: { base_name: 'study' } });
   expect(bed).toMatchObject({ name: 'study', isPage: true, extension: 'pbed' });
   expect(bed?.extra?.map(({ path }) => path)).toEqual(['study.fam', 'study.bed', 'study.bim']);
@@ -193,8 +200,8 @@ it('whatever a client sends is taken or refused in words, never a crash', () => 
   fc.assert(
     fc.property(fc.jsonValue(), fc.jsonValue(), (targets, inputs) => {
       for (const attempt of [
-        () => planFetch({ targets }),
-        () => planFetch(targets),
+        () => planFetchItems({ targets }),
+        () => planFetchItems(targets),
         () => planLegacyUpload(inputs, none),
       ]) {
         try {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
-import { readGa, writeGa } from '../../../../node/workflows/ga.js';
-import { Slices } from '../../../../protocol/runtime/slices.js';
+import { parseGaWorkflow, serializeGaWorkflow } from '../../../../node/workflows/ga.js';
+import { EventLoopYielder } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
 import { textsInZip } from '../../../support/zip.js';
@@ -51,7 +51,7 @@ beforeAll(async () => {
   anna = await api.user('anna');
   const history = (await anna.post('/api/histories', { name: 'where it runs' })).body.id;
   const dataset = (await anna.paste(history, 'a\n')).body.outputs[0].id;
-  const kept = await anna.post('/api/workflows', { workflow: writeGa(definition) });
+  const kept = await anna.post('/api/workflows', { workflow: serializeGaWorkflow(definition) });
   const sent = { history_id: history, inputs: { 'some lines': { src: 'hda', id: dataset } }, inputs_by: 'name' };
   const { body } = await anna.post(`/api/workflows/${kept.body.id}/invocations`, sent);
   invocation = body.id;
@@ -123,7 +123,7 @@ it('an invocation is a crate that tells of its workflow, its run, each job and e
     creator: { '@id': 'https://orcid.org/0000-0002-1825-0097' },
   });
   const file = JSON.parse(texts[decodeURIComponent(main['@id'])] ?? '');
-  expect(readGa(file)).toMatchObject({ name: definition.name, steps: [{}, {}, { subworkflow: {} }, {}] });
+  expect(parseGaWorkflow(file)).toMatchObject({ name: definition.name, steps: [{}, {}, { subworkflow: {} }, {}] });
 
   const actions = [...graph.values()].filter((thing) => thing['@type'] === 'CreateAction');
   const run = actions.find((thing) => references(thing.instrument)[0] === main['@id']) as Thing;
@@ -214,7 +214,7 @@ it('imported it is an invocation again, with its workflow, jobs and outputs, and
 });
 
 it('an invocation is exported in slices', async () => {
-  const run = vi.spyOn(Slices.prototype, 'run');
+  const run = vi.spyOn(EventLoopYielder.prototype, 'run');
   onTestFinished(() => run.mockRestore());
   await download('tgz');
   expect(run).toHaveBeenCalled();

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { WorkflowDefinition, WorkflowStep } from '../../../../node/workflows/definition.js';
-import { draftsOfVersion } from '../../../../node/workflows/versions.js';
-import { FoldedView } from '../../../../protocol/log/view.js';
+import { buildWorkflowVersionDrafts } from '../../../../node/workflows/versions.js';
+import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import {
   closeTestApis,
   MASTER_KEY,
@@ -46,7 +46,7 @@ async function keep(user: TestUser, definition: WorkflowDefinition): Promise<str
   const version = { id: api.core.ids.next(), workflow: id, createdAt: 1 };
   await api.core.log.append(user.account, () => [
     { type: 'workflow.created', payload: { id, createdAt: 1, name: definition.name } },
-    ...draftsOfVersion(version, definition),
+    ...buildWorkflowVersionDrafts(version, definition),
   ]);
   return id;
 }
@@ -290,7 +290,7 @@ it('lists those of everybody for an administrator, also by the master key, and t
 
 it('a list looks through the versions of workflows once, however long it is', async () => {
   expect((await anna.get('/api/invocations')).body.length).toBeGreaterThan(2);
-  const list = vi.spyOn(FoldedView.prototype, 'list');
+  const list = vi.spyOn(MaterialisedAccountView.prototype, 'list');
   for (const query of ['', '?view=element']) {
     list.mockClear();
     await anna.get(`/api/invocations${query}`);

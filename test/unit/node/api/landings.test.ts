@@ -6,8 +6,13 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { LANDING_BYTES_MAX, LANDING_LIFE_MS, Landings, uuidAt } from '../../../../node/data/landings/landings.js';
-import { alone } from '../../../../node/network/neighbours.js';
+import {
+  generateLandingUuid,
+  LANDING_BYTES_MAX,
+  LANDING_LIFETIME_MS,
+  LandingRequests,
+} from '../../../../node/data/landings/landings.js';
+import { standaloneNetworkClient } from '../../../../node/network/network-client.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { closeTestApis, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -156,8 +161,15 @@ it('a workflow of a registry, or at an address, becomes one of her own, once', a
 it('what nobody claims ends, and one address does not take all the room', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
   const log = { append: () => Promise.reject(new Error('nothing is claimed')) };
-  const deps = { store, log, clock, random: systemRandom, ids: { nodeNumber: 5 }, elsewhere: () => alone.accountCalls };
-  const landings = new Landings(deps, { roomBytes: 16 * 1024 });
+  const deps = {
+    store,
+    log,
+    clock,
+    random: systemRandom,
+    ids: { nodeNumber: 5 },
+    elsewhere: () => standaloneNetworkClient.accountCalls,
+  };
+  const landings = new LandingRequests(deps, { roomBytes: 16 * 1024 });
   await landings.start();
   const content = { runs: 'tool', target: 'cat1', state: {} } as const;
   const leave = (from: string) => landings.create(content, { isPublic: false, from });
@@ -165,13 +177,13 @@ it('what nobody claims ends, and one address does not take all the room', async 
   await leave('a');
   await expect(leave('a')).rejects.toMatchObject({ code: 'landings/too-many' });
   await leave('b');
-  const again = new Landings(deps);
+  const again = new LandingRequests(deps);
   await again.start();
   expect(await again.answer(question)).toEqual(content);
   await expect(again.answer({ ...question, account: '00000000000000b2' })).rejects.toMatchObject({
     code: 'landings/claimed',
   });
-  clock.advance(LANDING_LIFE_MS);
+  clock.advance(LANDING_LIFETIME_MS);
   expect(await again.answer(question)).toBeUndefined();
   await again.create(content, { isPublic: true, from: 'a' });
   const left: string[] = [];
@@ -183,14 +195,14 @@ it('the UUID names the node that has the request', async () => {
   const asked: number[] = [];
   const elsewhere = { landing: async (node: number) => void asked.push(node) };
   const deps = { store: new MemoryStore(), log: { append: () => Promise.reject() }, random: systemRandom };
-  const landings = new Landings({
+  const landings = new LandingRequests({
     ...deps,
     clock: new ManualClock(),
     ids: { nodeNumber: 5 },
     elsewhere: () => elsewhere,
   });
   for (const node of [5, 0, 262_143]) {
-    const uuid = uuidAt(node, systemRandom);
+    const uuid = generateLandingUuid(node, systemRandom);
     expect(uuid).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
     const caller = { account: undefined, view: undefined };
     await expect(landings.get(caller, 'tool', uuid)).rejects.toMatchObject({ code: 'landings/not-found' });

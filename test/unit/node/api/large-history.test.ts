@@ -1,8 +1,8 @@
 /** What a page asks of a large history reads the records that it shows, and no others. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { RECORDS_PER_TURN } from '../../../../node/data/histories/backlog.js';
-import type { Draft } from '../../../../protocol/account/entry.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { INDEX_RECORDS_PER_BATCH } from '../../../../node/data/histories/backlog.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { datasetCreated, hex, jobEnded, jobSubmitted } from '../../../fixtures/protocol/log/fixture.js';
 
@@ -22,7 +22,7 @@ async function largeHistory() {
   const { account } = ana;
   page.cookies.set('galaxysession', api.core.accounts.sessions.issue(account).token);
   const { id: history } = (await page.get('/history/create_new_current')).body;
-  const drafts: Draft[] = [];
+  const drafts: DraftEntry[] = [];
   for (let hid = 1; hid <= ITEMS; hid++) {
     drafts.push(datasetCreated(datasetId(hid), hid, { history, job: jobId(hid), output: 'out' }));
     if (hid > JOBS) continue;
@@ -48,13 +48,13 @@ it('the first reading is cut in slices; then pages, polls and changes touch only
   });
   let most = 0;
   while (first === undefined) {
-    await nextTurn();
+    await yieldToEventLoop();
     most = Math.max(most, touched());
   }
   await asked;
   expect(first).toEqual({ count: ITEMS });
   // Each dataset has a job, and the last slice has the rest behind it.
-  expect(most).toBeLessThanOrEqual(4 * RECORDS_PER_TURN);
+  expect(most).toBeLessThanOrEqual(4 * INDEX_RECORDS_PER_BATCH);
 
   const filters = 'q=deleted&qv=false&q=visible&qv=true&q=hid-lt&qv=1000';
   const shown = await page.get(`${url}/contents?v=dev&order=hid&offset=200&limit=100&${filters}`, WITH_STATS);
@@ -109,7 +109,7 @@ it('every answer has the ids that it is asked for, but not the poll of a page wi
 
 it('a large collection that has just changed is listed without its elements, unless they are asked for', async () => {
   const { api, page, account, history, url } = await largeHistory();
-  const list = (hid: number, length: number): Draft => {
+  const list = (hid: number, length: number): DraftEntry => {
     const elements = Array.from({ length }, (_, at) => ({
       identifier: `${at}`,
       kind: 'dataset',

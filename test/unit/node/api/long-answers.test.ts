@@ -3,16 +3,16 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { fastify } from 'fastify';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { installLongAnswers } from '../../../../node/api/http/long-answers.js';
-import { LongList } from '../../../../node/api/http/long-json.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { LazyJsonList } from '../../../../node/api/http/long-json.js';
+import { installJsonStreaming } from '../../../../node/api/http/streamed-responses.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
 const numbers = (length: number) => Array.from({ length }, (_, index) => index);
 
 async function serving(answer: () => unknown, connectionTimeout = 0) {
   const app = fastify({ forceCloseConnections: true, connectionTimeout });
   const logged: unknown[] = [];
-  installLongAnswers(app, { error: (fields: unknown) => void logged.push(fields) });
+  installJsonStreaming(app, { error: (fields: unknown) => void logged.push(fields) });
   // As the real door does, for which an answer may take its time.
   app.addHook('onRequest', async (_request, { raw }) => void raw.on('timeout', () => {}));
   const closed = new Promise((resolve) =>
@@ -31,13 +31,13 @@ async function stalled(connectionTimeout = 0) {
   function* endless() {
     for (;;) yield made++;
   }
-  const { url, closed } = await serving(() => new LongList(endless(), () => 'x'.repeat(2000)), connectionTimeout);
+  const { url, closed } = await serving(() => new LazyJsonList(endless(), () => 'x'.repeat(2000)), connectionTimeout);
   const [response] = (await once(get(url), 'response')) as [IncomingMessage];
   response.on('error', () => {});
   const settled = async () => {
     for (let before = -1; before !== made && made < 100_000; ) {
       before = made;
-      for (let turn = 0; turn < 50; turn++) await nextTurn();
+      for (let turn = 0; turn < 50; turn++) await yieldToEventLoop();
     }
     return made;
   };
@@ -46,14 +46,14 @@ async function stalled(connectionTimeout = 0) {
 
 describe('a long answer', () => {
   it('has the bytes of JSON.stringify, and its length when it is one slice', async () => {
-    const inner = (length: number) => new LongList(numbers(length), (n) => (n % 7 ? { n, é: '"\n😀' } : undefined));
+    const inner = (length: number) => new LazyJsonList(numbers(length), (n) => (n % 7 ? { n, é: '"\n😀' } : undefined));
     const values = [
       inner(0),
       inner(5),
       inner(900),
       numbers(1500),
       { none: undefined, at: new Date(0), list: inner(900), empty: inner(0), last: null },
-      new LongList(numbers(3), (n) => ({ object: { elements: inner(300 * n) }, a: { b: { c: inner(2) } } })),
+      new LazyJsonList(numbers(3), (n) => ({ object: { elements: inner(300 * n) }, a: { b: { c: inner(2) } } })),
     ];
     let at = 0;
     const { url } = await serving(() => values[at]);
@@ -83,7 +83,7 @@ describe('a long answer', () => {
       if (n === failsAt) throw new Error('a fault');
       return n;
     };
-    const { url, logged } = await serving(() => new LongList(numbers(900), shape));
+    const { url, logged } = await serving(() => new LazyJsonList(numbers(900), shape));
     const early = await fetch(url);
     expect([early.status, await early.json()]).toMatchObject([500, { message: 'a fault' }]);
     failsAt = 800;

@@ -2,11 +2,11 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readPlugin } from '../../../../node/data/visualizations/plugin-xml.js';
+import { parsePluginXml } from '../../../../node/data/visualizations/plugin-xml.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 const plugin = (name: string, extension: string, script = 'index.js') =>
-  readPlugin(
+  parsePluginXml(
     name,
     `<visualization name="Show ${extension}" embeddable="true"><data_sources><data_source>
       <model_class>HistoryDatasetAssociation</model_class><test test_attr="ext">${extension}</test>

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { isKnown, mayContinue, parseRange } from '../../../../node/api/http/ranges.js';
+import { matchesIfNoneMatch, matchesIfRange, parseRange } from '../../../../node/api/http/ranges.js';
 
 it('a range is what RFC 9110 says', () => {
   expect(parseRange('bytes=0-0', 10)).toEqual({ start: 0, end: 1 });
@@ -21,16 +21,16 @@ it('what is no single byte range is answered with the whole', () => {
 
 it('a copy is known by any of the tags that are named, weak ones too, and by nothing else', () => {
   for (const header of ['"a"', 'W/"a"', '"b", "a"', '"b,c" , W/"a","d"', ' * '])
-    expect(isKnown(header, '"a"')).toBe(true);
+    expect(matchesIfNoneMatch(header, '"a"')).toBe(true);
   for (const header of [undefined, '', 'a', '"b"', '"A"', '"b,a"', 'W/"aa"', '"*"']) {
-    expect(isKnown(header, '"a"')).toBe(false);
+    expect(matchesIfNoneMatch(header, '"a"')).toBe(false);
   }
 });
 
 it('a part is continued only when the very same bytes are named', () => {
-  expect([undefined, '"a"', ' "a" '].map((header) => mayContinue(header, '"a"'))).toEqual([true, true, true]);
+  expect([undefined, '"a"', ' "a" '].map((header) => matchesIfRange(header, '"a"'))).toEqual([true, true, true]);
   for (const header of ['W/"a"', '"b"', '*', '"a", "b"', 'Fri, 18 Dec 2020 04:00:00 GMT', '']) {
-    expect(mayContinue(header, '"a"')).toBe(false);
+    expect(matchesIfRange(header, '"a"')).toBe(false);
   }
 });
 

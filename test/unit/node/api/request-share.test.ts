@@ -2,7 +2,7 @@ import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
-import { installShares, shareOf } from '../../../../node/api/http/request-share.js';
+import { getCallerFairShare, installFairScheduling } from '../../../../node/api/http/request-share.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 
 function serverOfOneUser() {
@@ -10,7 +10,7 @@ function serverOfOneUser() {
   app.addHook('onRequest', async (request) => {
     Object.assign(request, { caller: { account: 'ada' } });
   });
-  installShares(app, systemClock);
+  installFairScheduling(app, systemClock);
   onTestFinished(() => app.close());
   return app;
 }
@@ -20,7 +20,7 @@ it('frees the slots of queued responses when their connection closes', async () 
   const events = new EventEmitter();
   app.get('/unanswered', () => {});
   app.get('/slot', async (request) => {
-    await shareOf(request).reserve('document');
+    await getCallerFairShare(request).reserve('document');
     events.emit('reserved', request.raw.socket.listenerCount('close'));
     return 'done';
   });

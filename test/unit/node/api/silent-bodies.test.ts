@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { endWhenSilent } from '../../../../node/api/http/silent-bodies.js';
+import { abortOnIdleBody } from '../../../../node/api/http/idle-bodies.js';
 import { KEEP_ALIVE_MS } from '../../../../protocol/runtime/p2p/listen.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
@@ -29,7 +29,7 @@ it('a request may take as long as its body goes on coming; one whose sender fell
 
 it('a request that is all here is answered, however long that takes, and so is one that waits for us to read', async () => {
   const server = createServer(async (request, response) => {
-    endWhenSilent(request, response);
+    abortOnIdleBody(request, response);
     // As much as is taken of a body that nobody reads.
     while (request.readableLength < request.readableHighWaterMark) await new Promise(setImmediate);
     request.socket.emit('timeout', request.socket);

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { Shares } from '../../../../protocol/runtime/input/shares.js';
-import { Slices } from '../../../../protocol/runtime/slices.js';
+import { EventLoopYielder } from '../../../../protocol/runtime/event-loop-yielder.js';
+import { FairShareScheduler } from '../../../../protocol/runtime/input/shares.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -135,8 +135,8 @@ it('a workflow is saved while multipart forms and an archive import hold their s
   await paste('one\n');
   const { uri } = await exported(`/api/histories/${history}`);
   // Shares that never close stand for transfers that are still running.
-  const { open } = Shares.prototype;
-  vi.spyOn(Shares.prototype, 'open').mockImplementation(function (this: Shares, name) {
+  const { open } = FairShareScheduler.prototype;
+  vi.spyOn(FairShareScheduler.prototype, 'open').mockImplementation(function (this: FairShareScheduler, name) {
     return { ...open.call(this, name), close: () => {} };
   });
   const padding = 'x'.repeat(70_000);
@@ -158,7 +158,7 @@ it('a workflow is saved while multipart forms and an archive import hold their s
 it('an item is exported in slices', async () => {
   const { history, paste, exported } = await world();
   const dataset = await paste('one\n');
-  const run = vi.spyOn(Slices.prototype, 'run');
+  const run = vi.spyOn(EventLoopYielder.prototype, 'run');
   await exported(`/api/histories/${history}/contents/datasets/${dataset}`);
   expect(run).toHaveBeenCalled();
 });

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { OWN_TOURS } from '../../../../node/data/tours/own-tours.js';
+import { BUILT_IN_TOURS } from '../../../../node/data/tours/built-in-tours.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 let folder: string;
@@ -40,7 +40,7 @@ it('those of the node and of the folder are listed and shown, with one form for 
   const { user } = await openTestApi({ 'tours.folder': folder });
   const ana = await user('ana');
   const listed = (await ana.get('/api/tours')).body as unknown as { id: string }[];
-  expect(listed.map(({ id }) => id)).toEqual([...Object.keys(OWN_TOURS), 'course']);
+  expect(listed.map(({ id }) => id)).toEqual([...Object.keys(BUILT_IN_TOURS), 'course']);
   expect(listed.at(-1)).toEqual({
     ...{ id: 'course', name: 'Our course', description: 'For the first day' },
     ...{ tags: ['course'], requirements: ['logged_in'] },

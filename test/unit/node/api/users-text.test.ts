@@ -1,7 +1,7 @@
 /** What the server does to keep users' text from running as script. test/e2e/users-text.test.ts tests it in a browser. */
 import fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
-import { inertText, originalText } from '../../../../node/formats/markup/inert-text.js';
+import { escapeActiveMarkup, unescapeActiveMarkup } from '../../../../node/formats/markup/inert-text.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 const ACTIVE = 'R&D <img src=x onerror="ran()">';
@@ -18,7 +18,7 @@ it.each([
   '&lt;b&gt; &amp;',
   '<b>bold</b> <a href="https://example.org/">link</a>',
 ])('harmless text is unchanged in both directions: %s', (text) => {
-  expect([inertText(text), originalText(text)]).toEqual([text, text]);
+  expect([escapeActiveMarkup(text), unescapeActiveMarkup(text)]).toEqual([text, text]);
 });
 
 it.each([
@@ -30,12 +30,12 @@ it.each([
   '<meta http-equiv=refresh>',
   '<button formaction=/x>',
 ])('active markup is escaped: %j', (text) => {
-  expect(inertText(text)).not.toContain('<');
+  expect(escapeActiveMarkup(text)).not.toContain('<');
 });
 
 it('escaping loses nothing', () => {
   const texts = fc.string({ unit: fc.constantFrom('<', '&', 'lt;', 'amp;', '>', 'a') });
-  const survives = (text: string) => originalText(inertText(`<script>${text}`)) === `<script>${text}`;
+  const survives = (text: string) => unescapeActiveMarkup(escapeActiveMarkup(`<script>${text}`)) === `<script>${text}`;
   fc.assert(fc.property(texts, survives), { seed: 59 });
 });
 

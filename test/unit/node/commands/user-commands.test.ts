@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type UserCommands, userCommands } from '../../../../node/commands/users.js';
+import { createUserCommandHandlers, type UserCommands } from '../../../../node/commands/users.js';
 
 const ada = { email: 'ada@example.org', username: null, password: 'some password' };
 let users: Map<string, { account: string; email: string; username: string; password: string }>;
@@ -9,7 +9,7 @@ let commands: UserCommands;
 beforeEach(() => {
   users = new Map();
   admins = new Set();
-  commands = userCommands({
+  commands = createUserCommandHandlers({
     byLogin: async (login) => {
       const user = users.get(login);
       return user && ({ ...user, home: 'here', epoch: 0 } as never);

@@ -1,6 +1,6 @@
 /** Command lines as ordinary users see them. */
 import { expect, it } from 'vitest';
-import { withoutNodePaths } from '../../../../node/data/datasets/command-line.js';
+import { redactNodePaths } from '../../../../node/data/datasets/command-line.js';
 
 const BLOB = `aa/bafkr4i${'a'.repeat(52)}`;
 const RUN = 'jobs/00000000000000a1-1';
@@ -15,8 +15,8 @@ it.each([
   "sed 's/a/b/' /usr/share/words",
 ])('hides the folder and keeps the rest of: %s', (line) => {
   for (const folder of ['/var/lib/galaxy-node', '/srv/our galaxy', '/data']) {
-    const shown = withoutNodePaths(line.replaceAll('DATA', folder));
+    const shown = redactNodePaths(line.replaceAll('DATA', folder));
     expect(shown).toBe(line.replaceAll('DATA', '[data]'));
-    expect(withoutNodePaths(shown)).toBe(shown);
+    expect(redactNodePaths(shown)).toBe(shown);
   }
 });

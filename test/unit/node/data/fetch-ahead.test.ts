@@ -1,12 +1,16 @@
 import { expect, it } from 'vitest';
-import { AHEAD_BYTES_MAX, AHEAD_FILES_MAX, fetchAhead } from '../../../../node/data/datasets/fetch-ahead.js';
+import {
+  FETCH_AHEAD_BYTES_MAX,
+  FETCH_AHEAD_FILES_MAX,
+  fetchAhead,
+} from '../../../../node/data/datasets/fetch-ahead.js';
 import type { ToolContext } from '../../../../node/toolbox/tool.js';
-import { StepValues } from '../../../../node/workflows/invocations/step-values.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { DatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
 it.each([
-  [1, AHEAD_FILES_MAX],
-  [AHEAD_BYTES_MAX / 4, 4],
+  [1, FETCH_AHEAD_FILES_MAX],
+  [FETCH_AHEAD_BYTES_MAX / 4, 4],
 ])('files of %i bytes are fetched %i ahead of the reader, despite failures, until it leaves', async (size, lead) => {
   const files = Array.from({ length: 2000 }, (_, index) => ({ blob: String(index), size }));
   const reader = new AbortController();
@@ -15,7 +19,7 @@ it.each([
   const reach = fetchAhead({ missing: (file) => file, fetch }, files, reader.signal);
   const fetchesAt = async (index: number) => {
     reach(index);
-    await nextTurn();
+    await yieldToEventLoop();
     return fetches;
   };
   expect([await fetchesAt(0), await fetchesAt(1)]).toEqual([lead, lead + 1]);
@@ -33,7 +37,11 @@ it('the values of a mapped step are fetched together with the first one', async 
       yield Buffer.from(blob);
     },
   };
-  const values = new StepValues(context as unknown as ToolContext, blobs, async (blob) => void stored.add(blob));
+  const values = new DatasetValueReader(
+    context as unknown as ToolContext,
+    blobs,
+    async (blob) => void stored.add(blob),
+  );
   values.expect(ids.map((id) => ({ inputs: new Map([['text', [{ kind: 'dataset', id }]]]), isSkipped: false })));
   expect(await values.read('a')).toBe('a');
   expect([...stored]).toEqual(ids);

@@ -4,9 +4,9 @@ import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../node/app/migrations.js';
 import { DatasetFiles } from '../../../../node/data/datasets/dataset-files.js';
-import { toolContext } from '../../../../node/jobs/submit/tool-context.js';
-import { StepValues } from '../../../../node/workflows/invocations/step-values.js';
-import { draftOf } from '../../../../protocol/account/entries.js';
+import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
+import { DatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
+import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
@@ -49,7 +49,7 @@ it('an unfinished job with reference data keeps the node from going back to 0.2.
   const { job } = await world.submit('map');
   expect(await obstacles()).toEqual([]);
   const references = [{ table: 'all_fasta', key: 'hg38', digest: 'abc' }];
-  await world.log.append(ANNA, () => [draftOf('job.pinned', { id: job, references })]);
+  await world.log.append(ANNA, () => [createDraftEntry('job.pinned', { id: job, references })]);
   expect(await obstacles()).toEqual([expect.stringContaining('1 unfinished job whose reference data')]);
 });
 
@@ -72,7 +72,7 @@ async function damaged(size: number, damage: (path: string) => void, hasHolder =
   const files = [{ role: 'primary' as const, path: '', blob, size }];
   const content = { state: 'ok' as const, extension: 'txt', files, size, peek: '', blurb: '', info: '', metadata: {} };
   const dataset = { id, history: HISTORY, hid: 1, uuid: '', createdAt: 1, name: 'reads', extension: 'txt', content };
-  await world.log.append(ANNA, () => [draftOf('dataset.created', dataset)]);
+  await world.log.append(ANNA, () => [createDraftEntry('dataset.created', dataset)]);
   damage(world.blobs.path(blob));
   return { world, id, blob, bytes, bringBlob };
 }
@@ -123,13 +123,13 @@ it('a job whose damaged input has no other holder waits, says why, and runs when
 });
 
 const contextOf = async (world: World) =>
-  toolContext(await world.view(), HISTORY, { blobs: world.blobs, tables: { table: () => undefined } });
+  createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables: { table: () => undefined } });
 
 it.each([flipByte, rmSync])(
   'a damaged file is fetched again for a parameter of a workflow step (%#)',
   async (damage) => {
     const { world, id, bringBlob } = await damaged(8, damage);
-    expect(await new StepValues(await contextOf(world), world.blobs, bringBlob).read(id)).toBe('ACGTACGT');
+    expect(await new DatasetValueReader(await contextOf(world), world.blobs, bringBlob).read(id)).toBe('ACGTACGT');
   },
 );
 

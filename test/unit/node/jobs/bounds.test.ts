@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { RunSpec } from '../../../../node/jobs/run-spec.js';
-import { findBounds, raiseFence } from '../../../../node/jobs/runners/bounds.js';
+import { applyResourceLimits, detectResourceLimitBackend } from '../../../../node/jobs/runners/resource-limits.js';
 
 let root: string;
 
@@ -20,7 +20,8 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 const FIRST = '3:pids:/\n2:memory:/in\n1:cpu,cpuacct:/\n';
 
 it('the best bounds that are there are taken, from what the administrator names downwards', () => {
-  const by = (own: string, best?: 'prlimit' | 'none', path = root) => findBounds({ root, own, path }, best).by;
+  const by = (own: string, best?: 'prlimit' | 'none', path = root) =>
+    detectResourceLimitBackend({ root, own, path }, best).by;
   expect(by('0::/service/node\n')).toBe('cgroup v2');
   expect(readFileSync(join(root, 'service/cgroup.subtree_control'), 'utf8')).toBe('+memory +pids +cpu');
   expect(by('0::/service\n')).toBe('prlimit');
@@ -37,7 +38,11 @@ it('the best bounds that are there are taken, from what the administrator names 
 it('a run gets a group of version 2 with its figures, which its tool enters', () => {
   const folder = join(root, 'service');
   const limits = { walltimeMs: null, memoryMbMax: 64, coresMax: 1.5, processesMax: 20 };
-  const { enter, after } = raiseFence({ folder: '/jobs/j-1', bounds: { by: 'cgroup v2', folder }, limits } as RunSpec);
+  const { enter, after } = applyResourceLimits({
+    folder: '/jobs/j-1',
+    bounds: { by: 'cgroup v2', folder },
+    limits,
+  } as RunSpec);
   const group = join(folder, readdirSync(folder).find((name) => name.startsWith('galaxy-j-1-')) ?? '');
   const written = ['memory.max', 'memory.swap.max', 'cpu.max', 'pids.max'].map((file) =>
     readFileSync(join(group, file), 'utf8'),

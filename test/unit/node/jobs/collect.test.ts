@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
-import { type RunOutput, runPaths } from '../../../../node/jobs/run-spec.js';
+import { getRunFolderPaths, type RunOutputSpec } from '../../../../node/jobs/run-spec.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
 let root: string;
@@ -23,8 +23,13 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const working = (name: string) => join(folder, 'working', name);
 
-async function collect(fields: Partial<RunOutput> = {}) {
-  const output: RunOutput = { name: 'out', file: join(runPaths(folder).outputs, 'a.dat'), extension: 'txt', ...fields };
+async function collect(fields: Partial<RunOutputSpec> = {}) {
+  const output: RunOutputSpec = {
+    name: 'out',
+    file: join(getRunFolderPaths(folder).outputs, 'a.dat'),
+    extension: 'txt',
+    ...fields,
+  };
   const [result] = await collectOutputs({ datatypes: new FakeDatatypes() }, folder, [output]);
   return { result, file: output.file };
 }
@@ -42,7 +47,7 @@ describe('collecting outputs', () => {
 
   it('gives one file of the working folder to every output that asks for it', async () => {
     writeFileSync(working('made.txt'), 'made\n');
-    const file = (name: string) => join(runPaths(folder).outputs, name);
+    const file = (name: string) => join(getRunFolderPaths(folder).outputs, name);
     const outputs = ['made.txt', 'made.txt', 'm*.txt'].map((fromWorkDir, index) => ({
       name: `o${index}`,
       file: file(`${index}.dat`),

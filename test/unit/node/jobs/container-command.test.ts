@@ -2,11 +2,11 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { ContainerPlace } from '../../../../node/jobs/run-spec.js';
+import type { ContainerSpec } from '../../../../node/jobs/run-spec.js';
 import { containerCommand } from '../../../../node/jobs/runners/container.js';
-import { type Enclosure, entryScript, environmentScript } from '../../../../node/jobs/runners/enclosed.js';
+import { buildEntryScript, buildEnvironmentScript, type SandboxedRun } from '../../../../node/jobs/runners/enclosed.js';
 import { sandboxCommand } from '../../../../node/jobs/runners/sandbox.js';
-import { canSealUsers } from '../../../../node/jobs/runners/sandbox-program.js';
+import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
 
 const NAMESPACES = '/proc/sys/user/max_user_namespaces';
 
@@ -14,7 +14,7 @@ const FOLDER = '/data/jobs/00000000000000c1-2';
 const ANNA = { uid: 1000, gid: 1001 };
 const ROOT = { uid: 0, gid: 0 };
 
-function run(options: Partial<Enclosure> = {}): Enclosure {
+function run(options: Partial<SandboxedRun> = {}): SandboxedRun {
   return {
     spec: { job: '00000000000000c1', attempt: 2, folder: FOLDER, cores: 4, memoryMb: 2048 },
     purpose: 'tool',
@@ -25,7 +25,7 @@ function run(options: Partial<Enclosure> = {}): Enclosure {
   };
 }
 
-function container(options: Partial<ContainerPlace> = {}): ContainerPlace {
+function container(options: Partial<ContainerSpec> = {}): ContainerSpec {
   return {
     kind: 'container',
     engine: 'podman',
@@ -165,7 +165,7 @@ describe('the command line of a container', () => {
 
   it('names paths with commas, quotes, colons and blanks as fields of a line', () => {
     const odd = '/srv/a, b:c "d"';
-    const mountsOf = (engine: ContainerPlace['engine']) =>
+    const mountsOf = (engine: ContainerSpec['engine']) =>
       containerCommand(run(), container({ engine, reads: [odd] }), ANNA).argv.filter((one) => one.includes('a, b'));
     expect(mountsOf('podman')).toEqual([
       '--mount=type=bind,"source=/srv/a, b:c ""d""","target=/srv/a, b:c ""d""",readonly',
@@ -182,7 +182,7 @@ describe('the command line of a container', () => {
   });
 
   it('is another container for the version command than for the tool, and for the same job of another folder', () => {
-    const nameOf = (one: Enclosure) => containerCommand(one, container(), ANNA).end?.at(-1);
+    const nameOf = (one: SandboxedRun) => containerCommand(one, container(), ANNA).end?.at(-1);
     const elsewhere = run();
     elsewhere.spec = { ...elsewhere.spec, folder: '/other/jobs/00000000000000c1-2' };
     const names = [nameOf(run()), nameOf(run({ purpose: 'version' })), nameOf(elsewhere)];
@@ -240,11 +240,11 @@ describe('the command line of the sandbox', () => {
       };
       const knows = program('new', 'usage: --disable-userns');
       const old = program('old', 'usage: --unshare-user');
-      expect(canSealUsers(`${join(folder, 'none')}:${old}:${knows}`)).toBe(false);
-      expect(canSealUsers(program('privileged', '--disable-userns', 0o4755))).toBe(false);
-      expect(canSealUsers('relative')).toBe(false);
+      expect(canDisableUserNamespaces(`${join(folder, 'none')}:${old}:${knows}`)).toBe(false);
+      expect(canDisableUserNamespaces(program('privileged', '--disable-userns', 0o4755))).toBe(false);
+      expect(canDisableUserNamespaces('relative')).toBe(false);
       const system = existsSync(NAMESPACES) && Number(readFileSync(NAMESPACES, 'utf8')) > 0;
-      expect(canSealUsers(`${knows}:${old}`)).toBe(system);
+      expect(canDisableUserNamespaces(`${knows}:${old}`)).toBe(system);
     } finally {
       rmSync(folder, { recursive: true });
     }
@@ -262,12 +262,14 @@ describe('the command line of the sandbox', () => {
 describe('what goes in with it', () => {
   it('is the environment as text for the shell, whatever is in a value, without PATH', () => {
     const values = { PATH: '/host/bin', A: "it's", B: 'two\nlines', C: '$(id) `id` "x"' };
-    expect(environmentScript(values)).toBe(`export A='it'\\''s'\nexport B='two\nlines'\nexport C='$(id) \`id\` "x"'\n`);
-    expect(() => environmentScript({ 'A;id': '1' })).toThrow('is no name');
+    expect(buildEnvironmentScript(values)).toBe(
+      `export A='it'\\''s'\nexport B='two\nlines'\nexport C='$(id) \`id\` "x"'\n`,
+    );
+    expect(() => buildEnvironmentScript({ 'A;id': '1' })).toThrow('is no name');
   });
 
   it('is a first process that notes that it began, and becomes the tool unless it is process 1', () => {
-    expect(entryScript({ entered: '/j/e', environment: "/j/it's", script: '/j/s' })).toBe(
+    expect(buildEntryScript({ entered: '/j/e', environment: "/j/it's", script: '/j/s' })).toBe(
       [
         ": >'/j/e' || exit 125",
         ". '/j/it'\\''s' || exit 125",

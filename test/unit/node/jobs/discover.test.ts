@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { discover } from '../../../../node/jobs/outputs/discover.js';
-import type { Provided } from '../../../../node/jobs/outputs/provided-metadata.js';
-import { runPaths } from '../../../../node/jobs/run-spec.js';
+import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
+import type { ToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
+import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
 
 let folder: string;
@@ -40,18 +40,19 @@ const rule = (pattern: string, more: Partial<DiscoverRule> = {}): DiscoverRule =
 });
 
 const deps = { datatypes: createDatatypes() };
-const none: Provided = new Map();
+const none: ToolProvidedMetadata = new Map();
 const output = (name: string, id: string, ...rules: DiscoverRule[]) => ({
   name,
-  file: join(runPaths(folder).outputs, `dataset_${id}.dat`),
+  file: join(getRunFolderPaths(folder).outputs, `dataset_${id}.dat`),
   extension: 'txt',
   label: name.toUpperCase(),
   discover: rules,
 });
 const list = (collectionType: string, ...rules: DiscoverRule[]) => ({ name: 'c', collectionType, discover: rules });
-const ofData = (...outputs: ReturnType<typeof output>[]) => discover(deps, folder, { outputs, collections: [] }, none);
+const ofData = (...outputs: ReturnType<typeof output>[]) =>
+  discoverDatasets(deps, folder, { outputs, collections: [] }, none);
 const ofList = (...collections: ReturnType<typeof list>[]) =>
-  discover(deps, folder, { outputs: [], collections }, none);
+  discoverDatasets(deps, folder, { outputs: [], collections }, none);
 
 describe('datasets that a tool made without having said so', () => {
   it('are taken away from the tool: moved, or copied when they have a second name', async () => {

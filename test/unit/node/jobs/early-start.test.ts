@@ -1,6 +1,6 @@
 /** A job that can start at once waits for one commit, and passes nobody by that. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { ANNA, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
 let world: World;
@@ -47,7 +47,7 @@ describe('the start of a job', () => {
     const held = heldCommit();
     const submitted = world.submit('true');
     const letThrough = await held;
-    await nextTurn();
+    await yieldToEventLoop();
     expect(world.fake.given).toEqual([]);
     letThrough();
     await world.fake.until(1);
@@ -73,7 +73,7 @@ describe('the start of a job', () => {
     const letThrough = await held;
     world.fake.grow(1);
     const second = world.submit('2');
-    await nextTurn();
+    await yieldToEventLoop();
     letThrough();
     await Promise.all([second, world.fake.until(1)]);
     expect(world.fake.given).toMatchObject([{ job: (await first).job }]);
@@ -83,7 +83,7 @@ describe('the start of a job', () => {
     const held = heldCommit();
     const submitted = world.submit('true');
     const fail = await held;
-    await nextTurn();
+    await yieldToEventLoop();
     fail(new Error('the disk is broken'));
     await expect(submitted).rejects.toThrow('the disk is broken');
     expect([world.fake.given, world.jobs.running(), world.jobs.counts()]).toEqual([

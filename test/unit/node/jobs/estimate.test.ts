@@ -1,15 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { describeWait, expectedWaitMs, RunTimes, type WaitFacts } from '../../../../node/jobs/queue/estimate.js';
+import {
+  describeWait,
+  expectedWaitMs,
+  RunDurationStats,
+  type WaitEstimateInput,
+} from '../../../../node/jobs/queue/estimate.js';
 
 const MINUTE = 60_000;
 
-function seen(runs: Record<string, number[]>): RunTimes {
-  const times = new RunTimes();
+function seen(runs: Record<string, number[]>): RunDurationStats {
+  const times = new RunDurationStats();
   for (const [tool, lengths] of Object.entries(runs)) for (const ms of lengths) times.record(tool, ms);
   return times;
 }
 
-function wait(facts: Partial<WaitFacts>, times = seen({ sort: [100] })): number | undefined {
+function wait(facts: Partial<WaitEstimateInput>, times = seen({ sort: [100] })): number | undefined {
   return expectedWaitMs({ ahead: { jobs: 0, cost: 0 }, running: [], slots: 1, cost: 1, ...facts }, times);
 }
 
@@ -19,7 +24,7 @@ describe('the lengths of runs', () => {
   it('takes the median for a tool and the mean for all, and leaves out what is no length', () => {
     const times = seen({ sort: [10, 900, 20, -5, Number.NaN], cut: [70] });
     expect([times.expectedMs('sort'), times.expectedMs('bwa'), times.usualMs]).toEqual([20, undefined, 250]);
-    expect(new RunTimes().usualMs).toBeUndefined();
+    expect(new RunDurationStats().usualMs).toBeUndefined();
   });
 
   it('forgets old runs, and the tools that ran longest ago', () => {
@@ -35,8 +40,8 @@ describe('the lengths of runs', () => {
 
 describe('the expected wait', () => {
   it('is unknown before any run was seen, unless there is room, and for a job that never fits', () => {
-    expect(wait({ running: [run(5)] }, new RunTimes())).toBeUndefined();
-    expect(wait({ running: [run(5)], slots: 2 }, new RunTimes())).toBe(0);
+    expect(wait({ running: [run(5)] }, new RunDurationStats())).toBeUndefined();
+    expect(wait({ running: [run(5)], slots: 2 }, new RunDurationStats())).toBe(0);
     expect(wait({ slots: 0 })).toBeUndefined();
     expect(wait({ cost: 2 })).toBeUndefined();
   });

@@ -7,8 +7,13 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { type RunFetch, type RunFetchCollection, type RunSpec, runPaths } from '../../../../node/jobs/run-spec.js';
-import { runFetch } from '../../../../node/jobs/upload/fetch-run.js';
+import {
+  getRunFolderPaths,
+  type RunSpec,
+  type UploadRunCollection,
+  type UploadRunItem,
+} from '../../../../node/jobs/run-spec.js';
+import { runUploadJob } from '../../../../node/jobs/upload/fetch-run.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { tarOf, zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
 
@@ -43,7 +48,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-interface Wanted extends Partial<Omit<RunFetch, 'remote'>> {
+interface Wanted extends Partial<Omit<UploadRunItem, 'remote'>> {
   url?: string;
   headers?: Record<string, string>;
   form?: string;
@@ -54,16 +59,16 @@ interface Wanted extends Partial<Omit<RunFetch, 'remote'>> {
 async function run(
   wanted: Wanted[],
   more: {
-    collections?: RunFetchCollection[];
+    collections?: UploadRunCollection[];
     limits?: Partial<RunSpec['limits']>;
     resolve?: (host: string) => Promise<string[]>;
     onTold?: () => void;
   } = {},
 ) {
-  const paths = runPaths(join(folder, 'run'));
+  const paths = getRunFolderPaths(join(folder, 'run'));
   rmSync(join(folder, 'run'), { recursive: true, force: true });
   for (const one of [paths.outputs, paths.temporary]) mkdirSync(one, { recursive: true });
-  const items = wanted.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): RunFetch => {
+  const items = wanted.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadRunItem => {
     const source = url === undefined ? join(folder, `source${index}`) : join(paths.temporary, String(index));
     if (url === undefined) writeFileSync(source, bytes ?? 'text\n');
     return {
@@ -89,7 +94,7 @@ async function run(
   };
   const spec = { folder: join(folder, 'run'), limits } as unknown as RunSpec;
   const { collections = [], resolve } = more;
-  const result = await runFetch(
+  const result = await runUploadJob(
     {
       datatypes,
       clock,

@@ -1,24 +1,24 @@
 import { describe, expect, it } from 'vitest';
-import { innerCollectionId } from '../../../../node/data/collections/collection-drafts.js';
-import { fittedList } from '../../../../node/jobs/outputs/fitted-list.js';
+import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
+import { trimDiscoveredList } from '../../../../node/jobs/outputs/fitted-list.js';
 import {
-  type FoundList,
-  foundDrafts,
-  foundId,
-  LIST_BYTES_MAX,
-  readFound,
+  buildDiscoveredEntries,
+  DISCOVERED_LIST_BYTES_MAX,
+  type DiscoveredOutputList,
+  discoveredDatasetId,
+  readDiscoveredList,
 } from '../../../../node/jobs/outputs/found.js';
-import { takeOutputs } from '../../../../node/jobs/outputs/take-outputs.js';
-import type { FoundFile, RunOutputResult, RunResult, RunSpec } from '../../../../node/jobs/run-spec.js';
+import { storeRunOutputs } from '../../../../node/jobs/outputs/store-outputs.js';
+import type { DiscoveredFileResult, RunOutputResult, RunResult, RunSpec } from '../../../../node/jobs/run-spec.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
-import { checkDraft } from '../../../../protocol/log/draft-check.js';
+import { validateDraftEntry } from '../../../../protocol/log/draft-check.js';
 
 const JOB = '00000000000000c1';
 const HISTORY = '00000000000000b1';
 const blob = (name: string) => name.padEnd(60, '0');
-const content: FoundList['datasets'][number]['content'] = {
+const content: DiscoveredOutputList['datasets'][number]['content'] = {
   state: 'ok',
   extension: 'txt',
   files: [{ role: 'primary', path: '', blob: blob('a'), size: 1 }],
@@ -29,7 +29,7 @@ const content: FoundList['datasets'][number]['content'] = {
   metadata: {},
 };
 const outcome = { id: JOB, epoch: 2, attempt: 3, endedAt: 50 } as JobOutcome;
-const empty: FoundList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
+const empty: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
 const found = (key: string) => ({ key, name: key, extension: 'txt', visible: true, content });
 
 const withIds = (payload: JsonObject): JsonObject => ({ ...payload, id: '00000000000000d1' });
@@ -45,23 +45,23 @@ function account(records: Record<string, object> = {}): AccountView {
 describe('what was found becomes entries', () => {
   it('of the same ids each time, with the next numbers of the history', () => {
     const list = { ...empty, datasets: [found('out/a'), { ...found('out/b'), visible: false, genomeBuild: 'hg38' }] };
-    const drafts = foundDrafts(account(), outcome, list);
+    const drafts = buildDiscoveredEntries(account(), outcome, list);
     expect(drafts.map(({ type }) => type)).toEqual(['dataset.created', 'dataset.created']);
     expect(drafts[0]?.payload).toMatchObject({
-      id: foundId(JOB, 'out/a'),
+      id: discoveredDatasetId(JOB, 'out/a'),
       hid: 7,
       name: 'out/a',
       job: JOB,
       made: { epoch: 2, attempt: 3 },
     });
     expect(drafts[1]?.payload).toMatchObject({ hid: 8, visible: false, genomeBuild: 'hg38' });
-    expect(foundDrafts(account(), outcome, list)).toEqual(drafts);
+    expect(buildDiscoveredEntries(account(), outcome, list)).toEqual(drafts);
   });
 
   it('what the user changed since stays hers when the outcome comes again', () => {
-    const id = foundId(JOB, 'out/a');
+    const id = discoveredDatasetId(JOB, 'out/a');
     const known = { id, hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false };
-    const [draft] = foundDrafts(account({ [id]: known }), outcome, { ...empty, datasets: [found('out/a')] });
+    const [draft] = buildDiscoveredEntries(account({ [id]: known }), outcome, { ...empty, datasets: [found('out/a')] });
     expect(draft?.payload).toMatchObject({ hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false });
   });
 
@@ -72,7 +72,7 @@ describe('what was found becomes entries', () => {
       blob: blob('b'),
       size: 1,
     }));
-    const drafts = foundDrafts(account(), outcome, {
+    const drafts = buildDiscoveredEntries(account(), outcome, {
       ...empty,
       datasets: [{ ...found('out/a'), content: { ...content, files } }],
       files: { out: files },
@@ -97,8 +97,8 @@ describe('what was found becomes entries', () => {
       ],
     };
     const record = { id: 'c1', collectionType: 'list:paired', hid: 5 };
-    const drafts = foundDrafts(account({ c1: record }), outcome, { ...empty, collections });
-    const inner = innerCollectionId('c1', 's1');
+    const drafts = buildDiscoveredEntries(account({ c1: record }), outcome, { ...empty, collections });
+    const inner = deriveNestedCollectionId('c1', 's1');
     expect(drafts.map(({ type, payload }) => [type, payload.id])).toEqual([
       ['collection.created', inner],
       ['collection.elements', inner],
@@ -106,13 +106,15 @@ describe('what was found becomes entries', () => {
     ]);
     expect(drafts[0]?.payload).toMatchObject({ collectionType: 'paired', parent: 'c1', name: 's1' });
     expect(drafts[2]?.payload.elements).toEqual([{ identifier: 's1', kind: 'collection', id: inner }]);
-    const [none] = foundDrafts(account({ c1: record }), outcome, { ...empty, collections: { c: [] } });
+    const [none] = buildDiscoveredEntries(account({ c1: record }), outcome, { ...empty, collections: { c: [] } });
     expect(none).toMatchObject({ type: 'collection.elements', payload: { id: 'c1', part: 0, elements: [] } });
   });
 
   it('a job that is gone, or an outcome without a list, makes nothing', () => {
-    expect(foundDrafts(account(), { ...outcome, id: 'x' }, { ...empty, datasets: [found('a')] })).toEqual([]);
-    expect(foundDrafts(account(), outcome, undefined)).toEqual([]);
+    expect(buildDiscoveredEntries(account(), { ...outcome, id: 'x' }, { ...empty, datasets: [found('a')] })).toEqual(
+      [],
+    );
+    expect(buildDiscoveredEntries(account(), outcome, undefined)).toEqual([]);
   });
 });
 
@@ -128,7 +130,7 @@ describe('a list that is too long', () => {
     [4000, 0, 1000],
     [2000, 0, 0],
   ])('of at most %i bytes gives up first lines, then metadata: %i and %i characters are left', (max, peek, columns) => {
-    const { datasets } = fittedList(list, max);
+    const { datasets } = trimDiscoveredList(list, max);
     expect(datasets.map(({ content: one }) => [one.peek.length, String(one.metadata.columns ?? '').length])).toEqual([
       [peek, columns],
       [peek, columns],
@@ -137,7 +139,9 @@ describe('a list that is too long', () => {
   });
 
   it('cannot be told when not even what the datasets are fits', () => {
-    expect(() => fittedList(list, 500)).toThrow(/^the list of the files that the tool left is \d+ bytes long, and 500/);
+    expect(() => trimDiscoveredList(list, 500)).toThrow(
+      /^the list of the files that the tool left is \d+ bytes long, and 500/,
+    );
   });
 
   it('of a dataset gives up what would not fit into its entry, whatever was said of it', () => {
@@ -151,16 +155,17 @@ describe('a list that is too long', () => {
     const words = { peek: escaped.repeat(4), info: escaped, blurb: escaped, createdFrom: escaped };
     const metadata = { columns: '\u20ac'.repeat(16_000) };
     const one = { ...long('a', { ...words, metadata, files: [...content.files, ...files] }), name: escaped };
-    const fitted = fittedList({ ...empty, datasets: [one] });
+    const fitted = trimDiscoveredList({ ...empty, datasets: [one] });
     expect(fitted.datasets[0]?.content).toMatchObject({ peek: '', metadata: {}, info: escaped });
-    const drafts = foundDrafts(account(), outcome, fitted);
+    const drafts = buildDiscoveredEntries(account(), outcome, fitted);
     expect(drafts.map(({ type }) => type)).toEqual([
       'dataset.created',
       'dataset.files',
       'dataset.files',
       'dataset.files',
     ]);
-    for (const draft of drafts) expect(checkDraft({ ...draft, payload: withIds(draft.payload) }).type).toBe(draft.type);
+    for (const draft of drafts)
+      expect(validateDraftEntry({ ...draft, payload: withIds(draft.payload) }).type).toBe(draft.type);
   });
 });
 
@@ -174,19 +179,19 @@ describe('a list in the blob store', () => {
 
   it('is read when it is one', async () => {
     const list = { ...empty, datasets: [found('out/a')] };
-    expect(await readFound(blobs(JSON.stringify(list)), named)).toEqual(list);
-    expect(await readFound(blobs(''), {})).toBeUndefined();
+    expect(await readDiscoveredList(blobs(JSON.stringify(list)), named)).toEqual(list);
+    expect(await readDiscoveredList(blobs(''), {})).toBeUndefined();
   });
 
   it.each(['no JSON', '{}', '{"version": 2}', JSON.stringify({ ...empty, datasets: [{ key: '' }] })])(
     '%s is refused by name',
     async (text) => {
-      await expect(readFound(blobs(text), named)).rejects.toMatchObject({ code: 'jobs/bad-outcome' });
+      await expect(readDiscoveredList(blobs(text), named)).rejects.toMatchObject({ code: 'jobs/bad-outcome' });
     },
   );
 
   it('that is said to be huge is not read at all', async () => {
-    await expect(readFound(blobs('{}'), { found: { blob: blob('l'), size: 2 ** 40 } })).rejects.toMatchObject({
+    await expect(readDiscoveredList(blobs('{}'), { found: { blob: blob('l'), size: 2 ** 40 } })).rejects.toMatchObject({
       code: 'jobs/bad-outcome',
     });
   });
@@ -230,7 +235,7 @@ describe('taking over what a run made', () => {
     }) as RunResult;
 
   it('takes the files of declared outputs, their index and their extra files', async () => {
-    const taken = await takeOutputs(
+    const taken = await storeRunOutputs(
       deps,
       spec,
       result([
@@ -249,10 +254,10 @@ describe('taking over what a run made', () => {
 
   it('takes nothing under another name or from another place than was prepared', async () => {
     adopted.length = 0;
-    const taken = await takeOutputs(deps, spec, result([{ name: 'other' }, { file: '/etc/passwd' }]));
+    const taken = await storeRunOutputs(deps, spec, result([{ name: 'other' }, { file: '/etc/passwd' }]));
     expect([taken.adopted.size, adopted]).toEqual([0, []]);
     for (const file of ['/etc/passwd', '/run/outputs/../secret', '/run/outputs-other/x']) {
-      await expect(takeOutputs(deps, spec, result([{ extra: [{ path: 'x', file }] }]))).rejects.toThrow(
+      await expect(storeRunOutputs(deps, spec, result([{ extra: [{ path: 'x', file }] }]))).rejects.toThrow(
         'outside the outputs',
       );
     }
@@ -261,7 +266,7 @@ describe('taking over what a run made', () => {
   it('tells in a list what was found, what the tool called its outputs, and files beyond some forty', async () => {
     put.length = 0;
     const extra = Array.from({ length: 41 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
-    const file: FoundFile = {
+    const file: DiscoveredFileResult = {
       name: 'part',
       key: 'out/part',
       file: '/run/outputs/found/0',
@@ -273,7 +278,7 @@ describe('taking over what a run made', () => {
       metadata: {},
       info: '',
     };
-    const { found: list, adopted: taken } = await takeOutputs(
+    const { found: list, adopted: taken } = await storeRunOutputs(
       deps,
       spec,
       result([{ extra, label: 'Mine', genomeBuild: 'hg38' }], {
@@ -283,7 +288,7 @@ describe('taking over what a run made', () => {
     );
     expect(list?.blob).toBe(blob('list'));
     expect(taken.get('out')?.more).toEqual([]);
-    const told = JSON.parse(put[0] ?? '') as FoundList;
+    const told = JSON.parse(put[0] ?? '') as DiscoveredOutputList;
     expect(told.files.out).toHaveLength(41);
     expect(told.said).toEqual({ out: { name: 'Mine', genomeBuild: 'hg38' } });
     expect(told.datasets).toMatchObject([
@@ -292,7 +297,7 @@ describe('taking over what a run made', () => {
     expect(told.collections).toEqual({ c: [{ identifiers: ['part'], key: 'out/part' }] });
   });
 
-  const part: FoundFile = {
+  const part: DiscoveredFileResult = {
     name: 'part',
     key: 'out/part',
     file: '/run/outputs/found/0',
@@ -312,9 +317,9 @@ describe('taking over what a run made', () => {
 
   it('a dataset that was found may have thousands of extra files', async () => {
     const extra = Array.from({ length: 1500 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
-    const { found: list } = await takeOutputs(deps, spec, result([], { found: [{ ...part, extra }] }));
-    const told = await readFound(putList(), { found: list });
-    const drafts = foundDrafts(account(), outcome, told);
+    const { found: list } = await storeRunOutputs(deps, spec, result([], { found: [{ ...part, extra }] }));
+    const told = await readDiscoveredList(putList(), { found: list });
+    const drafts = buildDiscoveredEntries(account(), outcome, told);
     const files = drafts.flatMap(({ payload }) => {
       expect(Buffer.byteLength(JSON.stringify(payload))).toBeLessThan(64 * 1024);
       return (payload.files ?? (payload.content as JsonObject).files) as JsonObject[];
@@ -327,9 +332,9 @@ describe('taking over what a run made', () => {
       path: `${index}/`.padEnd(3000, 'long/'),
       file: `/run/outputs/x/${index}`,
     }));
-    const { found: list, adopted: taken } = await takeOutputs(deps, spec, result([{ extra }]));
+    const { found: list, adopted: taken } = await storeRunOutputs(deps, spec, result([{ extra }]));
     expect(taken.get('out')?.more).toEqual([]);
-    expect((await readFound(putList(), { found: list }))?.files.out).toHaveLength(20);
+    expect((await readDiscoveredList(putList(), { found: list }))?.files.out).toHaveLength(20);
   });
 
   it('thousands of datasets with all that may be said of them are told, with less of each', async () => {
@@ -340,9 +345,9 @@ describe('taking over what a run made', () => {
       peek: 'p'.repeat(4096),
       metadata,
     }));
-    const { found: list } = await takeOutputs(deps, spec, result([], { found: many }));
-    expect(list?.size).toBeLessThanOrEqual(LIST_BYTES_MAX);
-    const told = await readFound(putList(), { found: list });
+    const { found: list } = await storeRunOutputs(deps, spec, result([], { found: many }));
+    expect(list?.size).toBeLessThanOrEqual(DISCOVERED_LIST_BYTES_MAX);
+    const told = await readDiscoveredList(putList(), { found: list });
     expect(told?.datasets).toHaveLength(5000);
     expect(told?.datasets[4999]?.content).toMatchObject({ peek: '', size: 3 });
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { glob } from '../../../../node/jobs/outputs/glob.js';
+import { compileSegmentGlob } from '../../../../node/jobs/outputs/glob.js';
 
 describe('the wildcards of a name', () => {
   it.each<[pattern: string, fits: string[], fitsNot: string[]]>([
@@ -17,12 +17,12 @@ describe('the wildcards of a name', () => {
     ['a.b(c)+', ['a.b(c)+'], ['axb(c)+', 'a.bcc']],
     ['\\*', ['\\', '\\a'], ['*']],
   ])('%s', (pattern, fits, fitsNot) => {
-    expect(fits.filter((name) => !glob(pattern)(name))).toEqual([]);
-    expect(fitsNot.filter((name) => glob(pattern)(name))).toEqual([]);
+    expect(fits.filter((name) => !compileSegmentGlob(pattern)(name))).toEqual([]);
+    expect(fitsNot.filter((name) => compileSegmentGlob(pattern)(name))).toEqual([]);
   });
 
   it('take no longer for many stars', () => {
-    expect(glob(`${'*a'.repeat(100)}b`)('a'.repeat(255))).toBe(false);
-    expect(glob(`${'*a'.repeat(100)}*`)('a'.repeat(255))).toBe(true);
+    expect(compileSegmentGlob(`${'*a'.repeat(100)}b`)('a'.repeat(255))).toBe(false);
+    expect(compileSegmentGlob(`${'*a'.repeat(100)}*`)('a'.repeat(255))).toBe(true);
   });
 });

@@ -2,9 +2,9 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../../node/app/core.js';
-import { isolationOptionsOf } from '../../../../node/app/isolation-options.js';
-import { JobIsolation, type JobNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
-import type { Bubblewrap } from '../../../../node/jobs/run-spec.js';
+import { getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
+import { type JobAccessRequirements, JobIsolation } from '../../../../node/jobs/isolation/job-isolation.js';
+import type { BubblewrapInfo } from '../../../../node/jobs/run-spec.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -25,10 +25,10 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
     ...more,
   };
   const folder = { path: at('node'), file: (name: string) => at(`node/${name}`) };
-  const executor = { isolationSupport: () => ({}) as Bubblewrap };
+  const executor = { isolationSupport: () => ({}) as BubblewrapInfo };
   const isolation = await new JobIsolation(
     { executor, coordinator: () => undefined, clock: new ManualClock(), log: silentLogger },
-    isolationOptionsOf({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
+    getJobIsolationOptions({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
   ).of({
     tool: { file: at('tools/tool.xml'), dataManager: {} },
     command: { script: `cat ${at(reference)}`, configFiles: [], environment: {} },
@@ -36,7 +36,7 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
     linkedFiles: [],
     tables: [[[at(reference)]]],
     environment: {},
-  } as unknown as JobNeeds);
+  } as unknown as JobAccessRequirements);
   return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
 }
 

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type LocalOptions, runLocal } from '../../../../node/jobs/runners/local.js';
+import { type LocalProcessOptions, runLocalProcess } from '../../../../node/jobs/runners/local.js';
 import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
 import { gone } from '../../../fixtures/node/jobs/processes.js';
 
@@ -14,10 +14,10 @@ beforeEach(() => {
 
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-function run(script: string, options: Partial<LocalOptions> = {}) {
+function run(script: string, options: Partial<LocalProcessOptions> = {}) {
   const file = join(folder, 'script.sh');
   writeFileSync(file, script);
-  return runLocal(
+  return runLocalProcess(
     { clock: systemClock },
     {
       argv: ['/bin/sh', file],

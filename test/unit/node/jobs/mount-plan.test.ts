@@ -1,16 +1,20 @@
 /** The mounts that follow from rules about paths. test/e2e/isolation.test.ts runs them in bubblewrap. */
 import { expect, it } from 'vitest';
-import { mountPlan, type ResolvedRule } from '../../../../node/jobs/isolation/mount-plan.js';
+import { buildMountArguments, type ResolvedPathAccessRule } from '../../../../node/jobs/isolation/mount-plan.js';
 
-function rule(access: ResolvedRule['access'], real: string, more: Partial<ResolvedRule> = {}): ResolvedRule {
+function rule(
+  access: ResolvedPathAccessRule['access'],
+  real: string,
+  more: Partial<ResolvedPathAccessRule> = {},
+): ResolvedPathAccessRule {
   return { access, real, isFolder: true, links: [], ...more };
 }
 
-const lines = (rules: ResolvedRule[]) =>
-  mountPlan(rules)
+const lines = (rules: ResolvedPathAccessRule[]) =>
+  buildMountArguments(rules)
     .join(' ')
     .split(/ (?=--)/);
-const added = (...rules: ResolvedRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
+const added = (...rules: ResolvedPathAccessRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
 
 it('starts with a read-only machine, its own processes and no disks', () => {
   expect(lines([])).toEqual(['--ro-bind / /', '--proc /proc', '--dev /dev', '--remount-ro /dev']);

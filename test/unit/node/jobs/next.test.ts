@@ -1,19 +1,24 @@
 import { describe, expect, it } from 'vitest';
-import type { Failure } from '../../../../node/jobs/destination.js';
-import { type Held, type JobEvent, needsStartRecord, next } from '../../../../node/jobs/dispatch/next.js';
-import type { Loan } from '../../../../node/jobs/lending/loan.js';
+import type { RunFailureReason } from '../../../../node/jobs/destination.js';
+import {
+  type DispatchEvent,
+  type DispatchedJobState,
+  decideNextDispatchStep,
+  mustRecordJobStart,
+} from '../../../../node/jobs/dispatch/next.js';
+import type { SlotLoan } from '../../../../node/jobs/lending/loan.js';
 
 const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
-const job = (more: Partial<Held> = {}): Held => ({ attempt: 1, crashes: 0, note, ...more });
+const job = (more: Partial<DispatchedJobState> = {}): DispatchedJobState => ({ attempt: 1, crashes: 0, note, ...more });
 
-const TAKEN: JobEvent = { is: 'taken', isKnown: true, mayRun: true };
-const NOTED: JobEvent = { is: 'noted', start: 'recorded' };
-const FINISHED: JobEvent = { is: 'finished', result: { state: 'ok' } };
-const ENDING: JobEvent = { is: 'ending', as: 'unable', why: 'its tool is missing' };
-const LOST: JobEvent = { is: 'lost', reason: 'its process is gone', isHome: true };
+const TAKEN: DispatchEvent = { is: 'taken', isKnown: true, mayRun: true };
+const NOTED: DispatchEvent = { is: 'noted', start: 'recorded' };
+const FINISHED: DispatchEvent = { is: 'finished', result: { state: 'ok' } };
+const ENDING: DispatchEvent = { is: 'ending', as: 'unable', why: 'its tool is missing' };
+const LOST: DispatchEvent = { is: 'lost', reason: 'its process is gone', isHome: true };
 
 describe('what follows for a job', () => {
-  it.each<[JobEvent, object]>([
+  it.each<[DispatchEvent, object]>([
     [TAKEN, { do: 'prepare', attempt: 2 }],
     [{ is: 'not taken' }, { do: 'again' }],
     [ENDING, { do: 'end', as: 'unable', why: 'its tool is missing' }],
@@ -40,41 +45,45 @@ describe('what follows for a job', () => {
     [LOST, { do: 'again', why: 'attempt 1 was lost: its process is gone' }],
     [{ ...LOST, isHome: false }, { do: 'give up' }],
   ])('that is wanted, after %j', (event, step) => {
-    expect(next(job(), event)).toMatchObject(step);
+    expect(decideNextDispatchStep(job(), event)).toMatchObject(step);
   });
 
   it.each([TAKEN, NOTED, FINISHED, LOST])('that nobody wants is its end, after %j', (event) => {
-    expect(next(job({ unwanted: 'cancelled', crashes: 3 }), event)).toMatchObject({ do: 'end', as: 'deleted' });
-    expect(next(job({ unwanted: 'abandoned' }), event).do).toBe('give up');
-    expect(next(job({ unwanted: 'overtaken' }), event).do).toBe('give up');
+    expect(decideNextDispatchStep(job({ unwanted: 'cancelled', crashes: 3 }), event)).toMatchObject({
+      do: 'end',
+      as: 'deleted',
+    });
+    expect(decideNextDispatchStep(job({ unwanted: 'abandoned' }), event).do).toBe('give up');
+    expect(decideNextDispatchStep(job({ unwanted: 'overtaken' }), event).do).toBe('give up');
   });
 
   it('in a lent slot that fails without a word of its tool is given back', () => {
-    const lent = job({ note: { ...note, loan: {} as Loan } });
-    const stepOf = (failure: Failure) => next(lent, { is: 'finished', result: { state: 'error', failure } }).do;
+    const lent = job({ note: { ...note, loan: {} as SlotLoan } });
+    const stepOf = (failure: RunFailureReason) =>
+      decideNextDispatchStep(lent, { is: 'finished', result: { state: 'error', failure } }).do;
     expect([stepOf('unknown_error'), stepOf('tool_detected_failure')]).toEqual(['give up', 'take in']);
   });
 
   it('in a lent slot is the attempt that its home has counted, and no end but that of a run', () => {
-    const lent = job({ note: { ...note, loan: { attempt: 7 } as Loan } });
-    expect(next(lent, TAKEN)).toMatchObject({ do: 'prepare', attempt: 7 });
-    expect(next(lent, { is: 'not taken' })).toEqual({ do: 'give up', why: 'the slot was gone' });
-    expect(next(lent, ENDING)).toEqual({ do: 'give up', why: 'its tool is missing' });
+    const lent = job({ note: { ...note, loan: { attempt: 7 } as SlotLoan } });
+    expect(decideNextDispatchStep(lent, TAKEN)).toMatchObject({ do: 'prepare', attempt: 7 });
+    expect(decideNextDispatchStep(lent, { is: 'not taken' })).toEqual({ do: 'give up', why: 'the slot was gone' });
+    expect(decideNextDispatchStep(lent, ENDING)).toEqual({ do: 'give up', why: 'its tool is missing' });
   });
 
   it('is a record of its start, unless its home is another node and knows of the run', () => {
     const needs = (more: object) =>
-      [true, false].map((isHome) => needsStartRecord({ note: { ...note, ...more } }, isHome));
+      [true, false].map((isHome) => mustRecordJobStart({ note: { ...note, ...more } }, isHome));
     expect(needs({})).toEqual([true, true]);
     expect(needs({ fetch: [] })).toEqual([true, false]);
     expect(needs({ loan: {} })).toEqual([false, false]);
   });
 
   it('that was lost too often is an error', () => {
-    expect(next(job({ crashes: 3 }), LOST)).toMatchObject({ do: 'end', as: 'error' });
+    expect(decideNextDispatchStep(job({ crashes: 3 }), LOST)).toMatchObject({ do: 'end', as: 'error' });
   });
 
   it('that is an upload is another run here, whoever is home', () => {
-    expect(next(job({ note: { ...note, fetch: [] } }), { ...LOST, isHome: false }).do).toBe('again');
+    expect(decideNextDispatchStep(job({ note: { ...note, fetch: [] } }), { ...LOST, isHome: false }).do).toBe('again');
   });
 });

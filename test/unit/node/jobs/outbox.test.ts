@@ -1,6 +1,11 @@
 import { Readable } from 'node:stream';
 import { afterEach, expect, it } from 'vitest';
-import { DELIVERED_KEPT_MS, DELIVERED_MAX, Outbox, type OutboxDeps } from '../../../../node/jobs/handover/outbox.js';
+import {
+  JobOutcomeOutbox,
+  type JobOutcomeOutboxDeps,
+  OUTCOME_RETENTION_MS,
+  RETAINED_OUTCOMES_MAX,
+} from '../../../../node/jobs/handover/outbox.js';
 import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -9,7 +14,7 @@ import { ANNA } from '../../../fixtures/node/jobs/world.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
-const outboxes: Outbox[] = [];
+const outboxes: JobOutcomeOutbox[] = [];
 
 afterEach(async () => {
   for (const outbox of outboxes.splice(0)) await outbox.stop();
@@ -18,11 +23,11 @@ afterEach(async () => {
 /** The outbox of a node that is home of nobody. `delivered`: the jobs, in order. */
 async function opened(store = new MemoryStore(), clock = new ManualClock()) {
   const delivered: string[] = [];
-  const log = { view: async () => ({ get: () => undefined }) } as unknown as OutboxDeps['log'];
-  const blobs = {} as OutboxDeps['blobs'];
+  const log = { view: async () => ({ get: () => undefined }) } as unknown as JobOutcomeOutboxDeps['log'];
+  const blobs = {} as JobOutcomeOutboxDeps['blobs'];
   const home = { deliver: async (_account: string, { id }: JobOutcome) => void delivered.push(id) };
   const leases = new FakeLeases('node-b');
-  const outbox = new Outbox(
+  const outbox = new JobOutcomeOutbox(
     { log, leases, store, blobs, clock, logger: silentLogger, home },
     { retryMs: 1000, retryMaxMs: 1000 },
   );
@@ -53,7 +58,7 @@ it('what was delivered is repeated after an absence of days, until its home answ
   const { outbox, clock, delivered, rows, post, home } = await opened();
   await post('a');
   await post('b');
-  clock.advance(3 * DELIVERED_KEPT_MS);
+  clock.advance(3 * OUTCOME_RETENTION_MS);
   const { deliver } = home;
   home.deliver = () => Promise.reject(new Error('the home is down'));
   outbox.repeatDelivered();
@@ -70,12 +75,12 @@ it('what was delivered is kept for a day, and what its run made may be needed as
   const { outbox, store, clock, delivered, rows, post } = await opened();
   const began = clock.now() - 5;
   await post('a');
-  clock.advance(DELIVERED_KEPT_MS);
+  clock.advance(OUTCOME_RETENTION_MS);
   expect([...outbox.startsOfRuns()]).toEqual([began]);
   expect(outbox.brings(ANNA, ['a', 'b'])).toEqual(new Set(['a']));
   await turn();
   expect(delivered).toEqual(['a', 'a']);
-  clock.advance(DELIVERED_KEPT_MS + 1);
+  clock.advance(OUTCOME_RETENTION_MS + 1);
   expect([...outbox.startsOfRuns()]).toEqual([]);
   const again = await opened(store, clock);
   expect(again.outbox.brings(ANNA, ['a'])).toEqual(new Set());
@@ -86,9 +91,9 @@ it('what was delivered is kept for a day, and what its run made may be needed as
 
 it('the oldest of too many delivered ones make room, and no new one waits', async () => {
   const { outbox, delivered, rows, post } = await opened();
-  for (let at = 0; at < DELIVERED_MAX + 2; at++) await post(numbered(at));
-  expect(delivered).toHaveLength(DELIVERED_MAX + 2);
-  expect(await rows()).toHaveLength(DELIVERED_MAX);
+  for (let at = 0; at < RETAINED_OUTCOMES_MAX + 2; at++) await post(numbered(at));
+  expect(delivered).toHaveLength(RETAINED_OUTCOMES_MAX + 2);
+  expect(await rows()).toHaveLength(RETAINED_OUTCOMES_MAX);
   expect(outbox.brings(ANNA, [0, 1, 2].map(numbered))).toEqual(new Set([numbered(2)]));
 });
 

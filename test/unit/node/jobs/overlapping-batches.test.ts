@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { inOverlappingBatches } from '../../../../node/jobs/submit/overlapping-batches.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { writeInPipelinedBatches } from '../../../../node/jobs/submit/overlapping-batches.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
 /** Ten items in batches of two; the test says when each batch is synced, or fails. */
 function begin(refused?: number) {
   const batches: { sync: () => void; fail: (error: Error) => void }[] = [];
   const written: number[] = [];
-  const done = inOverlappingBatches([0, 1, 2, 3, 4, 5, 6, 7, 8, 9], 2, {
+  const done = writeInPipelinedBatches([0, 1, 2, 3, 4, 5, 6, 7, 8, 9], 2, {
     write: (some, staged) =>
       new Promise<readonly number[]>((resolve, reject) => {
         batches.push({ sync: () => resolve(some), fail: reject });
@@ -22,7 +22,7 @@ function begin(refused?: number) {
 }
 
 async function someTurns(): Promise<void> {
-  for (let turn = 0; turn < 8; turn++) await nextTurn();
+  for (let turn = 0; turn < 8; turn++) await yieldToEventLoop();
 }
 
 describe('batches that overlap', () => {
@@ -49,7 +49,7 @@ describe('batches that overlap', () => {
   it('writes no batch that reaches the store only after the one before it has failed', async () => {
     const steps: (() => void)[] = [];
     const written: number[] = [];
-    const done = inOverlappingBatches([0, 1], 1, {
+    const done = writeInPipelinedBatches([0, 1], 1, {
       write: async (some, staged) => {
         if (some[0] === 0) staged();
         await new Promise<void>((resolve) => steps.push(resolve));

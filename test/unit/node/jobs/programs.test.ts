@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ActiveRun } from '../../../../node/jobs/handler/active-run.js';
-import { ToolVersions } from '../../../../node/jobs/handler/tool-versions.js';
-import { Indexer } from '../../../../node/jobs/outputs/index-files.js';
+import { ToolVersionCache } from '../../../../node/jobs/handler/tool-versions.js';
+import { OutputIndexer } from '../../../../node/jobs/outputs/index-files.js';
 import type { RunOutputResult } from '../../../../node/jobs/run-spec.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -33,7 +33,7 @@ describe('the index of a file', () => {
       argv: ['/bin/sh', script],
       environment: given,
     });
-    return new Indexer({ clock }, { folder, environment: environment(), killGraceMs: 100, start, run });
+    return new OutputIndexer({ clock }, { folder, environment: environment(), killGraceMs: 100, start, run });
   };
   const indexed = (extension: string, state: 'ok' | 'error' = 'ok', indexer = indexerOf()): Promise<Indexed> => {
     const file = join(folder, 'dataset_1.dat');
@@ -96,11 +96,11 @@ describe('the index of a file', () => {
 
 describe('what a tool says its version is', () => {
   const clock = new ManualClock();
-  const ask = (versions: ToolVersions, script: string, where = 'here') =>
+  const ask = (versions: ToolVersionCache, script: string, where = 'here') =>
     versions.of(script, { folder, where, start: (file) => ({ argv: ['/bin/sh', file], environment: environment() }) });
 
   it('is its output, or what it wrote on the other side', async () => {
-    const versions = new ToolVersions({ clock });
+    const versions = new ToolVersionCache({ clock });
     expect(await ask(versions, "printf '  v1.2\\n\\n'")).toBe('v1.2');
     expect(await ask(versions, 'echo v3 >&2; exit 1')).toBe('v3');
     expect(await ask(versions, 'exit 3')).toBeUndefined();
@@ -108,7 +108,7 @@ describe('what a tool says its version is', () => {
   });
 
   it('is remembered for a while, for each place where tools run', async () => {
-    const versions = new ToolVersions({ clock });
+    const versions = new ToolVersionCache({ clock });
     const script = `echo . >> '${join(folder, 'asked')}'; wc -l < '${join(folder, 'asked')}'`;
     expect([await ask(versions, script), await ask(versions, script)]).toEqual(['1', '1']);
     expect(await ask(versions, script, 'elsewhere')).toBe('2');

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readProvided } from '../../../../node/jobs/outputs/provided-metadata.js';
+import { readToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
 
 let folder: string;
 
@@ -16,7 +16,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 const outputOf = (named: string) => (named === '17' ? 'out' : undefined);
 const read = (text: string) => {
   writeFileSync(join(folder, 'working', 'galaxy.json'), text);
-  return readProvided(folder, 'galaxy.json', outputOf);
+  return readToolProvidedMetadata(folder, 'galaxy.json', outputOf);
 };
 
 describe('what a tool says of its outputs', () => {
@@ -48,7 +48,7 @@ describe('what a tool says of its outputs', () => {
     expect(provided.get('out')?.name).toBe('Old');
     const words = (text: string) => {
       writeFileSync(join(folder, 'working', 'galaxy.json'), text);
-      return readProvided(folder, 'galaxy.json', (named) => (named === '0f17ab' ? 'out' : undefined));
+      return readToolProvidedMetadata(folder, 'galaxy.json', (named) => (named === '0f17ab' ? 'out' : undefined));
     };
     expect((await words('{"type": "dataset", "dataset_id": 0f17ab, "name": "Old"}')).get('out')?.name).toBe('Old');
   });
@@ -113,6 +113,6 @@ describe('what a tool says of its outputs', () => {
   });
 
   it('a file that is not there says nothing', async () => {
-    expect((await readProvided(folder, 'other.json', outputOf)).size).toBe(0);
+    expect((await readToolProvidedMetadata(folder, 'other.json', outputOf)).size).toBe(0);
   });
 });

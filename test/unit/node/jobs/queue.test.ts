@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { describePosition, JobQueue, type Queued } from '../../../../node/jobs/queue/queue.js';
+import { describeQueuePosition, JobQueue, type QueuedJob } from '../../../../node/jobs/queue/queue.js';
 import type { Store } from '../../../../protocol/runtime/store/store.js';
 
 const noStore = {} as Store;
 
-function queueOf(items: readonly Queued[]): JobQueue {
+function queueOf(items: readonly QueuedJob[]): JobQueue {
   const queue = new JobQueue({ store: noStore }, { queueMax: 1000 });
   for (const item of items) queue.push(item);
   return queue;
 }
 
-function drain(queue: JobQueue): Queued[] {
-  const taken: Queued[] = [];
+function drain(queue: JobQueue): QueuedJob[] {
+  const taken: QueuedJob[] = [];
   for (let item = queue.take(); item !== undefined; item = queue.take()) taken.push(item);
   return taken;
 }
@@ -20,7 +20,7 @@ function drain(queue: JobQueue): Queued[] {
 /** Jobs of up to four users, in order of acceptance. */
 const jobs = fc
   .array(fc.constantFrom('anna', 'bert', 'cleo', 'dora'), { maxLength: 60 })
-  .map((accounts) => accounts.map((account, order): Queued => ({ account, order, job: `job${order}` })));
+  .map((accounts) => accounts.map((account, order): QueuedJob => ({ account, order, job: `job${order}` })));
 
 describe('the job queue', () => {
   it('hands out every job once, first come first served within an account', () => {
@@ -104,7 +104,7 @@ describe('the job queue', () => {
   });
 
   it('says a place in words', () => {
-    expect(describePosition(2, 2, 2)).toBe('second in the queue; 2 jobs run, 2 slots');
-    expect(describePosition(11, 1, 1)).toBe('number 11 in the queue; 1 job runs, 1 slot');
+    expect(describeQueuePosition(2, 2, 2)).toBe('second in the queue; 2 jobs run, 2 slots');
+    expect(describeQueuePosition(11, 1, 1)).toBe('number 11 in the queue; 1 job runs, 1 slot');
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readiness } from '../../../../node/jobs/dispatch/readiness.js';
+import { checkInputReadiness } from '../../../../node/jobs/dispatch/readiness.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../../protocol/account/records.js';
 
 const MAKER = '00000000000000c1';
@@ -57,7 +57,7 @@ function ready(maker: JobRecord) {
   ]);
   const view = { get: (kind: string, id: string) => records.get(`${kind}/${id}`) } as unknown as AccountView;
   const taker = job({ id: '00000000000000c2', inputs: { parts: [{ kind: 'collection', id: parts.id }] } });
-  return readiness(view, taker, { peerId: 'here', hasBlob: () => true, isPaused: () => false });
+  return checkInputReadiness(view, taker, { peerId: 'here', hasBlob: () => true, isPaused: () => false });
 }
 
 it('a job waits for the job that is to find what is in its collection', () => {
@@ -70,7 +70,8 @@ it('a job on data that stays at another node waits, and says where it can run', 
   const dataset = { id: '00000000000000d1', name: 'reads', hid: 2, metadata: {}, purged: false, content };
   const view = { get: (kind: string) => (kind === 'dataset' ? dataset : undefined) } as unknown as AccountView;
   const taker = job({ inputs: { reads: [{ kind: 'dataset', id: dataset.id }] } });
-  const at = (peerId: string) => readiness(view, taker, { peerId, hasBlob: () => false, isPaused: () => false });
+  const at = (peerId: string) =>
+    checkInputReadiness(view, taker, { peerId, hasBlob: () => false, isPaused: () => false });
   expect(at('there')).toEqual({ is: 'ready' });
   expect(at('here')).toMatchObject({ is: 'paused', reason: expect.stringContaining('stays at Freiburg') });
 });
@@ -81,7 +82,7 @@ it.each([1, 2])("a job with %i deleted inputs is paused with Galaxy's phrase for
   } as unknown as AccountView;
   const reads = ['1', '2'].slice(0, count).map((id) => ({ kind: 'dataset' as const, id }));
   const facts = { peerId: 'here', hasBlob: () => true, isPaused: () => false };
-  expect(readiness(view, job({ inputs: { reads } }), facts)).toMatchObject({
+  expect(checkInputReadiness(view, job({ inputs: { reads } }), facts)).toMatchObject({
     is: 'paused',
     reason: expect.stringContaining('was deleted before the job started'),
   });
@@ -93,7 +94,12 @@ it('every job in a chain of paused jobs names the first cause, once', () => {
   } as unknown as AccountView;
   const taker = job({ inputs: { reads: [{ kind: 'dataset', id: '7' }] } });
   const after = (reason: string) =>
-    readiness(view, taker, { peerId: 'here', hasBlob: () => true, isPaused: () => true, whyPaused: () => reason });
+    checkInputReadiness(view, taker, {
+      peerId: 'here',
+      hasBlob: () => true,
+      isPaused: () => true,
+      whyPaused: () => reason,
+    });
   const reason = 'waiting for dataset 7, whose job is paused. First cause: Dataset 1 was deleted';
   expect(after('Dataset 1 was deleted')).toMatchObject({ is: 'paused', reason });
   expect(after(reason)).toMatchObject({ is: 'paused', reason });
@@ -109,8 +115,8 @@ it('a job waits for the chromosome lengths of a custom build that its input is m
   } as unknown as AccountView;
   const taker = job({ inputs: { reads: [{ kind: 'dataset', id: dataset.id }] } });
   const facts = { peerId: 'here', hasBlob: (blob: string) => blob === 'reads', isPaused: () => false };
-  expect(readiness(view, taker, facts)).toMatchObject({ is: 'fetching', blobs: ['lengths'] });
-  expect(readiness(view, taker, { ...facts, hasBlob: () => true })).toEqual({ is: 'ready' });
+  expect(checkInputReadiness(view, taker, facts)).toMatchObject({ is: 'fetching', blobs: ['lengths'] });
+  expect(checkInputReadiness(view, taker, { ...facts, hasBlob: () => true })).toEqual({ is: 'ready' });
 });
 
 it('a job whose collection was found to be empty is ready', () => {

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Submission } from '../../../../node/jobs/job.js';
-import { replacementOffered } from '../../../../node/jobs/submit/replacement.js';
+import type { JobSubmission } from '../../../../node/jobs/job.js';
+import { getJobRemapOption } from '../../../../node/jobs/submit/replacement.js';
 import { ANNA, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
 let world: World;
@@ -27,7 +27,7 @@ async function end(job: string, result: Parameters<World['fake']['finish']>[1] =
   await world.ended(job);
 }
 
-async function submitted(one: Submission, replaces: string) {
+async function submitted(one: JobSubmission, replaces: string) {
   const [made] = await world.jobs.submit(ANNA, [one], [], { replaces });
   return { job: made?.job ?? '', output: made?.outputs.out ?? '' };
 }
@@ -46,7 +46,7 @@ describe('a run that replaces a failed one', () => {
     await world.untilState(next.job, 'paused');
     await world.untilState(last.job, 'paused');
     const before = await world.view();
-    expect(replacementOffered(before, before.get('job', failed.job) as never)).toBe(true);
+    expect(getJobRemapOption(before, before.get('job', failed.job) as never)).toBe(true);
     const [hid, name] = [before.get('dataset', failed.output)?.hid, 'mine'];
     await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: failed.output, name } }]);
 
@@ -71,7 +71,7 @@ describe('a run that replaces a failed one', () => {
     await end(first?.job ?? '', failing);
     const view = await world.view();
     const failed = view.get('job', first?.job ?? '');
-    expect(failed && replacementOffered(view, failed)).toBe('job_produced_collection_elements');
+    expect(failed && getJobRemapOption(view, failed)).toBe('job_produced_collection_elements');
     const again = await submitted(submission('true'), first?.job ?? '');
     const after = await world.view();
     const list = after.get('collection', first?.implicit?.out ?? '');
@@ -81,7 +81,7 @@ describe('a run that replaces a failed one', () => {
 
   it('is refused for what did not fail, for another tool, and for many jobs at once', async () => {
     const running = await world.submit('true');
-    const refused = (one: Submission, job: string) => expect(submitted(one, job)).rejects;
+    const refused = (one: JobSubmission, job: string) => expect(submitted(one, job)).rejects;
     await refused(submission('true'), running.job).toThrow('it has not ended');
     await end(running.job);
     await refused(submission('true'), running.job).toThrow('it succeeded');

@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { datasetsIn } from '../../../../node/data/collections/places.js';
+import { iterateCollectionDatasets } from '../../../../node/data/collections/traversal.js';
 import { appendOutcome } from '../../../../node/jobs/handover/outbox.js';
-import { type FoundList, foundId } from '../../../../node/jobs/outputs/found.js';
-import { type Content, draftOf, type JobOutcome } from '../../../../protocol/account/entries.js';
-import type { Draft } from '../../../../protocol/account/entry.js';
-import { blobsNeededBy, type CollectionRecord, type JobRecord } from '../../../../protocol/account/records.js';
+import { type DiscoveredOutputList, discoveredDatasetId } from '../../../../node/jobs/outputs/found.js';
+import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../../protocol/account/entries.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import { type CollectionRecord, type JobRecord, listNeededBlobs } from '../../../../protocol/account/records.js';
 import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
 /** Both nodes take themselves for the home, as during a partition. They share one blob store here. */
@@ -23,7 +23,7 @@ beforeEach(async () => {
 afterEach(removeWorlds);
 
 const put = (text: string) => home.blobs.put(Readable.from([Buffer.from(text)]));
-const write = (world: World, ...drafts: Draft[]) => world.log.append(ANNA, () => drafts);
+const write = (world: World, ...drafts: DraftEntry[]) => world.log.append(ANNA, () => drafts);
 const textOf = async (dataset = '') => (await home.bytes(dataset)).toString();
 const jobOf = async (job: string) => (await home.view()).get('job', job) as JobRecord;
 const datasets = async () => [...(await home.view()).list('dataset')].sort((a, b) => a.hid - b.hid);
@@ -34,7 +34,7 @@ async function merge(): Promise<void> {
   if (run) await home.log.receive(run);
 }
 
-async function contentOf(text: string): Promise<Content> {
+async function contentOf(text: string): Promise<DatasetContent> {
   const files = [{ role: 'primary' as const, path: '', ...(await put(text)) }];
   return { state: 'ok', extension: 'txt', files, size: text.length, peek: '', blurb: '', info: '', metadata: {} };
 }
@@ -46,7 +46,13 @@ async function outcomeOf(world: World, id: string, text: string, more: Partial<J
   return { ...run, state: 'ok', commandLine: '', stdout: `wrote ${text}`, stderr: '', outputs, ...more };
 }
 
-async function end(world: World, job: string, text: string, more: Partial<JobOutcome> = {}, list?: FoundList) {
+async function end(
+  world: World,
+  job: string,
+  text: string,
+  more: Partial<JobOutcome> = {},
+  list?: DiscoveredOutputList,
+) {
   const found = list && (await put(JSON.stringify(list)));
   await appendOutcome(world.log, ANNA, await outcomeOf(world, job, text, { ...more, found }), list, []);
 }
@@ -77,12 +83,12 @@ async function correctedInput(job: string): Promise<string> {
 
 async function textsIn(collection: string): Promise<string[]> {
   const view = await home.view();
-  const elements = [...datasetsIn(view, view.get('collection', collection) as CollectionRecord)];
+  const elements = [...iterateCollectionDatasets(view, view.get('collection', collection) as CollectionRecord)];
   return Promise.all(elements.map(({ id }) => textOf(id)));
 }
 
 const list = (id: string, elements: string[], job?: string) =>
-  draftOf('collection.created', {
+  createDraftEntry('collection.created', {
     id,
     job,
     history: HISTORY,
@@ -125,7 +131,7 @@ describe('a good result and a failure', () => {
       const { job, output } = await former.submit('map');
       await merge();
       await end(former, job, 'good');
-      await write(home, draftOf('job.outcome', await outcomeOf(home, job, 'broken', { state })));
+      await write(home, createDraftEntry('job.outcome', await outcomeOf(home, job, 'broken', { state })));
       await merge();
       await home.until(async () => (await jobOf(job)).outcome?.state === 'ok' || undefined);
       expect([await textOf(output), (await datasets()).length]).toEqual(['good', 1]);
@@ -134,8 +140,8 @@ describe('a good result and a failure', () => {
 
   it('outcomes that 0.2.0 stored fold as they did', async () => {
     const { job } = await former.submit('map');
-    await write(former, draftOf('job.outcome', await outcomeOf(former, job, 'good')));
-    await write(home, draftOf('job.outcome', await outcomeOf(home, job, 'broken', { state: 'error' })));
+    await write(former, createDraftEntry('job.outcome', await outcomeOf(former, job, 'good')));
+    await write(home, createDraftEntry('job.outcome', await outcomeOf(home, job, 'broken', { state: 'error' })));
     await merge();
     expect((await jobOf(job)).outcome?.state).toBe('error');
     expect(await jobOf(job)).not.toHaveProperty('outcomeRivals');
@@ -145,7 +151,7 @@ describe('a good result and a failure', () => {
 describe('two good results', () => {
   it('both are kept when their bytes differ, with the same restriction, and the user is told', async () => {
     const { job, output } = await ranTwice('first', 'second');
-    await write(home, draftOf('dataset.updated', { id: output, access: [ANNA] }));
+    await write(home, createDraftEntry('dataset.updated', { id: output, access: [ANNA] }));
     await merge();
     await resolved(job);
     const [shown, other] = await datasets();
@@ -154,7 +160,7 @@ describe('two good results', () => {
     expect((await jobOf(other?.job ?? '')).outcome).toMatchObject({ stdout: 'wrote first', executor: 'former' });
     expect([...(await home.view()).list('notification')]).toMatchObject([{ variant: 'warning' }]);
 
-    await write(home, draftOf('dataset.purged', { id: other?.id ?? '' }));
+    await write(home, createDraftEntry('dataset.purged', { id: other?.id ?? '' }));
     expect((await home.log.needs.of((await put('first')).blob)).neededBy.size).toBe(0);
   });
 
@@ -179,7 +185,7 @@ describe('two good results', () => {
     await merge();
     await home.close();
     await home.open();
-    expect([...blobsNeededBy(await home.view())]).toContainEqual(await put('first'));
+    expect([...listNeededBlobs(await home.view())]).toContainEqual(await put('first'));
     home.leases.set(ANNA, 3);
     await home.jobs.across.adopt(ANNA);
     await resolved(job);
@@ -188,10 +194,10 @@ describe('two good results', () => {
 
   it('an output that the user has purged does not come back', async () => {
     const { job, output } = await ranTwice('first', 'second');
-    await write(home, draftOf('dataset.purged', { id: output }));
+    await write(home, createDraftEntry('dataset.purged', { id: output }));
     await merge();
     await resolved(job);
-    expect([...blobsNeededBy(await home.view())]).toEqual([]);
+    expect([...listNeededBlobs(await home.view())]).toEqual([]);
   });
 });
 
@@ -253,11 +259,11 @@ describe('a later job', () => {
     };
     await write(
       former,
-      draftOf('job.submitted', { ...fields, id: split, outputCollections: { c: id } }),
+      createDraftEntry('job.submitted', { ...fields, id: split, outputCollections: { c: id } }),
       list(id, [], split),
     );
     await merge();
-    const discovered = async (texts: Record<string, string>): Promise<FoundList> => ({
+    const discovered = async (texts: Record<string, string>): Promise<DiscoveredOutputList> => ({
       version: 1,
       files: {},
       said: {},
@@ -274,7 +280,10 @@ describe('a later job', () => {
     });
     await end(former, split, '', {}, await discovered({ a: 'a1', b: 'b1' }));
     await end(home, split, '', {}, await discovered({ a: 'a2', c: 'c2' }));
-    const job = await reader(former, 'collection', id, { [foundId(split, 'a')]: 'a1', [foundId(split, 'b')]: 'b1' });
+    const job = await reader(former, 'collection', id, {
+      [discoveredDatasetId(split, 'a')]: 'a1',
+      [discoveredDatasetId(split, 'b')]: 'b1',
+    });
     await merge();
     expect(await textsIn(await correctedInput(job))).toEqual(['a1', 'b1']);
     expect(await textsIn(id)).toEqual(['a2', 'c2']);

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { makeRunFolder } from '../../../../node/jobs/handler/run-environment.js';
+import { createRunFolder } from '../../../../node/jobs/handler/run-environment.js';
 import type { RunSpec } from '../../../../node/jobs/run-spec.js';
 import { scratchFolder } from '../../../support/processes.js';
 
@@ -9,11 +9,11 @@ it("a run's folder is made without its parent, and has nothing of an earlier one
   const scratch = scratchFolder();
   onTestFinished(() => scratch.remove());
   const folder = join(scratch.path, 'jobs', 'a-1');
-  makeRunFolder({ folder } as RunSpec);
+  createRunFolder({ folder } as RunSpec);
   const fresh = readdirSync(folder, { recursive: true }).sort();
   expect(fresh).toContain('working');
   mkdirSync(join(folder, 'working', 'left'));
   writeFileSync(join(folder, 'stdout'), 'left');
-  makeRunFolder({ folder } as RunSpec);
+  createRunFolder({ folder } as RunSpec);
   expect(readdirSync(folder, { recursive: true }).sort()).toEqual(fresh);
 });

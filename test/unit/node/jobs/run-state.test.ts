@@ -2,15 +2,21 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { damageOfRun, keepRun, readKeptRun, removeRun, stateFolder } from '../../../../node/jobs/handler/run-state.js';
-import type { RunSpec, RunWork } from '../../../../node/jobs/run-spec.js';
-import { runName } from '../../../../node/jobs/runners/run-name.js';
+import {
+  describeRunCorruption,
+  readSavedRun,
+  removeRun,
+  runStateFolder,
+  saveRun,
+} from '../../../../node/jobs/handler/run-state.js';
+import type { RunSpec, RunWorkload } from '../../../../node/jobs/run-spec.js';
+import { uniqueRunName } from '../../../../node/jobs/runners/run-name.js';
 import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
 import { POINT } from './interactive/spec.js';
 
 const root = mkdtempSync(join(tmpdir(), 'run-state-'));
 const folder = join(root, 'j-1');
-mkdirSync(stateFolder(folder));
+mkdirSync(runStateFolder(folder));
 afterAll(() => rmSync(root, { recursive: true }));
 
 const rule: Required<DiscoverRule> = {
@@ -19,7 +25,7 @@ const rule: Required<DiscoverRule> = {
   ...{ recurse: true, matchRelativePath: false, visible: true, assignPrimary: false },
   ...{ sortNumeric: false, fromProvidedMetadata: false },
 };
-const work: Required<Extract<RunWork, { kind: 'command' }>> = {
+const work: Required<Extract<RunWorkload, { kind: 'command' }>> = {
   validates: true,
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
   isolation: {
@@ -54,8 +60,8 @@ const spec: Required<RunSpec> = {
 };
 
 function readBack(changes: object): RunSpec | undefined {
-  keepRun({ spec: { ...spec, ...changes }, machineBoot: '', givenAt: 0 });
-  return readKeptRun(folder)?.spec;
+  saveRun({ spec: { ...spec, ...changes }, machineBoot: '', givenAt: 0 });
+  return readSavedRun(folder)?.spec;
 }
 
 describe('a run that is kept on the disk', () => {
@@ -84,18 +90,20 @@ describe('a run that is kept on the disk', () => {
     ['no limits', { limits: {} }],
   ])('is not taken up with %s, and says where it is damaged', (_case, changes) => {
     expect(readBack(changes)).toBeUndefined();
-    expect(damageOfRun(folder)).toMatch(new RegExp(`^its run.json is damaged at spec.${Object.keys(changes)[0]}`));
+    expect(describeRunCorruption(folder)).toMatch(
+      new RegExp(`^its run.json is damaged at spec.${Object.keys(changes)[0]}`),
+    );
   });
 
   it('has the name under which every version looks for it', () => {
-    expect(runName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
+    expect(uniqueRunName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
   });
 });
 
 it('a run is removed whole, and nothing that its links lead to', async () => {
   const place = join(root, 'removed');
   const [theirs, full, linked] = [join(place, 'theirs'), join(place, 'a-1'), join(place, 'b-1')];
-  for (const one of [theirs, join(full, 'working', 'deep'), stateFolder(full)]) mkdirSync(one, { recursive: true });
+  for (const one of [theirs, join(full, 'working', 'deep'), runStateFolder(full)]) mkdirSync(one, { recursive: true });
   for (const one of [theirs, full, join(full, 'working', 'deep')]) writeFileSync(join(one, 'file'), '');
   for (const link of [linked, join(full, 'outputs')]) symlinkSync(theirs, link);
   for (const run of [full, linked]) await removeRun(run);

@@ -1,8 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { type Ended, judge } from '../../../../node/jobs/outputs/verdict.js';
+import { applyFailureRules, type ToolProcessOutput } from '../../../../node/jobs/outputs/failure-detection.js';
 import type { FailureRule } from '../../../../node/toolbox/tool.js';
 
-const ended = (fields: Partial<Ended>): Ended => ({ exitCode: 0, signal: null, stdout: '', stderr: '', ...fields });
+const ended = (fields: Partial<ToolProcessOutput>): ToolProcessOutput => ({
+  exitCode: 0,
+  signal: null,
+  stdout: '',
+  stderr: '',
+  ...fields,
+});
 
 const exit = (from: number, to: number, level: FailureRule['level'], description = ''): FailureRule => ({
   when: 'exit-code',
@@ -25,31 +31,33 @@ const EVERY = Number.MAX_SAFE_INTEGER;
 describe('whether a run succeeded', () => {
   it('is decided by the exit code and the rule that names it', () => {
     const rules = [exit(2, 2, 'fatal', 'Bad input'), exit(3, 5, 'warning', 'Some reads were skipped')];
-    expect(judge(ended({ exitCode: 0 }), rules)).toEqual({ state: 'ok' });
-    expect(judge(ended({ exitCode: 2 }), rules)).toEqual({
+    expect(applyFailureRules(ended({ exitCode: 0 }), rules)).toEqual({ state: 'ok' });
+    expect(applyFailureRules(ended({ exitCode: 2 }), rules)).toEqual({
       state: 'error',
       message: 'Fatal error: Exit code 2 (Bad input)',
     });
-    expect(judge(ended({ exitCode: 4 }), rules)).toEqual({
+    expect(applyFailureRules(ended({ exitCode: 4 }), rules)).toEqual({
       state: 'ok',
       message: 'Warning: Exit code 4 (Some reads were skipped)',
     });
-    expect(judge(ended({ exitCode: 9 }), rules)).toEqual({ state: 'ok' });
+    expect(applyFailureRules(ended({ exitCode: 9 }), rules)).toEqual({ state: 'ok' });
   });
 
   it('without rules is always yes', () => {
-    expect(judge(ended({ exitCode: 1, stderr: 'oh no' }), [])).toEqual({ state: 'ok' });
+    expect(applyFailureRules(ended({ exitCode: 1, stderr: 'oh no' }), [])).toEqual({ state: 'ok' });
   });
 
   it('can be decided by what the tool said, wherever and in whatever case', () => {
-    expect(judge(ended({ stderr: 'ERROR: no such file' }), [output('stderr', 'error:')]).state).toBe('error');
-    expect(judge(ended({ stdout: 'ERROR: no such file' }), [output('stderr', 'error:')]).state).toBe('ok');
-    expect(judge(ended({ stdout: 'ERROR: no such file' }), [output('both', 'error:')]).state).toBe('error');
+    expect(applyFailureRules(ended({ stderr: 'ERROR: no such file' }), [output('stderr', 'error:')]).state).toBe(
+      'error',
+    );
+    expect(applyFailureRules(ended({ stdout: 'ERROR: no such file' }), [output('stderr', 'error:')]).state).toBe('ok');
+    expect(applyFailureRules(ended({ stdout: 'ERROR: no such file' }), [output('both', 'error:')]).state).toBe('error');
   });
 
   it('asks for exit codes first, and nothing more once the memory was too little', () => {
     const rules = [output('stderr', 'note', 'log'), exit(1, EVERY, 'fatal_oom'), exit(1, EVERY, 'fatal', 'other')];
-    expect(judge(ended({ exitCode: 137, stderr: 'note' }), rules).message).toBe(
+    expect(applyFailureRules(ended({ exitCode: 137, stderr: 'note' }), rules).message).toBe(
       'Out of memory error: Exit code 137 ()\nThe tool ran out of memory.',
     );
   });
@@ -57,27 +65,29 @@ describe('whether a run succeeded', () => {
   it('tells every rule that fits, in Galaxy’s words, with what the pattern found', () => {
     const named = { ...output('stderr', 'no (?P<what>\\w+) for (\\w+)'), description: 'lacks \\g<what> (\\2)' };
     const rules = [output('stdout', 'note.', 'log'), named, exit(1, EVERY, 'warning', 'odd'), output('both', 'never')];
-    expect(judge(ended({ exitCode: 1, stdout: 'Notes', stderr: 'no room for x' }), rules)).toEqual({
+    expect(applyFailureRules(ended({ exitCode: 1, stdout: 'Notes', stderr: 'no room for x' }), rules)).toEqual({
       state: 'error',
       message: 'Warning: Exit code 1 (odd)\nLog: Matched on Notes\nFatal error: lacks room (x)',
     });
   });
 
   it('names the signal that ended a tool', () => {
-    const { state, message } = judge(ended({ exitCode: null, signal: 'SIGKILL' }), []);
+    const { state, message } = applyFailureRules(ended({ exitCode: null, signal: 'SIGKILL' }), []);
     expect(state).toBe('error');
     expect(message).toContain('SIGKILL');
   });
 
   it('says so when the disk was full', () => {
-    const { message } = judge(ended({ exitCode: 1, stderr: 'sort: write failed: No space left on device' }), [
-      exit(1, EVERY, 'fatal'),
-    ]);
+    const { message } = applyFailureRules(
+      ended({ exitCode: 1, stderr: 'sort: write failed: No space left on device' }),
+      [exit(1, EVERY, 'fatal')],
+    );
     expect(message).toBe('Fatal error: Exit code 1 ()\nThe disk of the node is full.');
   });
 
   it("reads Python's patterns", () => {
-    const fails = (pattern: string, stderr: string) => judge(ended({ stderr }), [output('stderr', pattern)]).state;
+    const fails = (pattern: string, stderr: string) =>
+      applyFailureRules(ended({ stderr }), [output('stderr', pattern)]).state;
     expect(fails('^Err', 'x\nerror')).toBe('ok');
     expect(fails('(?m)^Err', 'x\nerror')).toBe('error');
     expect(fails('(?P<what>a)(?P=what)', 'baa')).toBe('error');
@@ -86,7 +96,7 @@ describe('whether a run succeeded', () => {
   });
 
   it('says of a pattern that is none that it could not be looked for', () => {
-    const { state, message } = judge(ended({ stderr: 'x' }), [output('stderr', '(')]);
+    const { state, message } = applyFailureRules(ended({ stderr: 'x' }), [output('stderr', '(')]);
     expect(state).toBe('ok');
     expect(message).toMatch(/^The pattern \( could not be looked for in what the tool wrote: missing \)/);
   });
@@ -94,21 +104,21 @@ describe('whether a run succeeded', () => {
   it('does not wait for a pattern that would take years: it does not match, the job says so, other rules count', () => {
     const stderr = `${'a'.repeat(60)}!`;
     const evil = output('stderr', '^(\\w+,?)+$');
-    const { state, message } = judge(ended({ stderr }), [evil]);
+    const { state, message } = applyFailureRules(ended({ stderr }), [evil]);
     expect(state).toBe('ok');
     expect(message).toContain('The pattern ^(\\w+,?)+$ could not be looked for in what the tool wrote: ');
-    expect(judge(ended({ stderr, exitCode: 1 }), [evil, exit(1, EVERY, 'fatal')]).state).toBe('error');
+    expect(applyFailureRules(ended({ stderr, exitCode: 1 }), [evil, exit(1, EVERY, 'fatal')]).state).toBe('error');
   });
 
   it('has so much time for all patterns together', () => {
     const rules = Array.from({ length: 40 }, (_, index) => output('stderr', `(\\w+,?)+${index}$`));
-    const { message } = judge(ended({ stderr: 'a'.repeat(60) }), rules, SMALL_BUDGET);
+    const { message } = applyFailureRules(ended({ stderr: 'a'.repeat(60) }), rules, SMALL_BUDGET);
     expect(message?.split('\n')).toHaveLength(40);
   });
 
   it('finds a pattern at the end of megabytes within the real budget', () => {
     const stderr = `${'INFO read 12345 of sample_1.fastq.gz\n'.repeat(80_000)}ValueError`;
-    expect(judge(ended({ stderr }), [output('stderr', '\\w+Error')]).state).toBe('error');
+    expect(applyFailureRules(ended({ stderr }), [output('stderr', '\\w+Error')]).state).toBe('error');
   });
 
   it.each(['error:', '.*Error', '[\\s\\S]*error', '(.*): error', 'error|exception|failed', '\\w+Error', '(?m)^error'])(
@@ -116,11 +126,16 @@ describe('whether a run succeeded', () => {
     (pattern) => {
       for (const end of ['\n', '\r']) {
         const text = `INFO read 12345 of sample_1.fastq.gz${end}`.repeat(4000);
-        expect(judge(ended({ stderr: text }), [output('stderr', pattern)], SMALL_BUDGET)).toEqual({ state: 'ok' });
+        expect(applyFailureRules(ended({ stderr: text }), [output('stderr', pattern)], SMALL_BUDGET)).toEqual({
+          state: 'ok',
+        });
         const message = `\nx: errorError: error: y`;
         expect(
-          judge(ended({ stderr: text + message }), [output('stderr', pattern.replace('^', '^x: '))], SMALL_BUDGET)
-            .state,
+          applyFailureRules(
+            ended({ stderr: text + message }),
+            [output('stderr', pattern.replace('^', '^x: '))],
+            SMALL_BUDGET,
+          ).state,
         ).toBe('error');
       }
     },

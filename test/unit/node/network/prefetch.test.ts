@@ -3,11 +3,11 @@ import {
   PREFETCH_AGE_MS,
   PREFETCH_FILE_BYTES_MAX,
   PREFETCH_RESERVE_BYTES,
-  Prefetch,
+  RecentFilePrefetcher,
 } from '../../../../node/network/homes/prefetch.js';
-import { Allowance } from '../../../../node/network/replication/allowance.js';
+import { ReplicationRateLimiter } from '../../../../node/network/replication/rate-limiter.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -32,7 +32,7 @@ function setUp(given: Partial<typeof USUAL>) {
     get: (kind: string, id: string) => (kind === 'history' ? {} : datasets.find((one) => one.id === id)),
   } as unknown as AccountView;
   const fetched: string[] = [];
-  const allowance = new Allowance(clock, { repairBytesPerSecond: rate });
+  const allowance = new ReplicationRateLimiter(clock, { repairBytesPerSecond: rate });
   const erased = new Set<string>();
   const erasures = new Listeners();
   const erase = (account: string) => {
@@ -42,10 +42,10 @@ function setUp(given: Partial<typeof USUAL>) {
   const pass = async (...steps: number[]) => {
     for (const ms of steps) {
       clock.advance(ms);
-      for (let turn = 0; turn < 5; turn++) await nextTurn();
+      for (let turn = 0; turn < 5; turn++) await yieldToEventLoop();
     }
   };
-  const prefetch = new Prefetch(
+  const prefetch = new RecentFilePrefetcher(
     {
       log: { view: async () => view },
       blobs: { has: () => false, usage: () => ({ blobs: 0, bytes: 0, freeBytes: PREFETCH_RESERVE_BYTES + spare }) },

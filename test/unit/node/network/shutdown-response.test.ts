@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { alone } from '../../../../node/network/neighbours.js';
+import { standaloneNetworkClient } from '../../../../node/network/network-client.js';
 import { Shutdown, type ShutdownDeps } from '../../../../node/network/shutdown.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -9,16 +9,16 @@ it.each(['responds', 'hangs'])('a drained node waits for a slow drain command, a
   const clock = new ManualClock();
   const drain = { state: 'drained', done: Promise.resolve({ safe: true }) } as ShutdownDeps['drain'];
   const shutdown = new Shutdown(
-    { drain, neighbours: { now: alone }, lifecycle: { stop: async () => {} }, clock },
+    { drain, neighbours: { now: standaloneNetworkClient }, lifecycle: { stop: async () => {} }, clock },
     { awayMs: () => 0, onTerminate: () => null, folderDefault: undefined },
   );
   const response = new Listeners();
   void shutdown.track('drain', () => response.next())({}, () => {}, new AbortController().signal);
   const onDone = vi.fn();
   void shutdown.done.then(onDone);
-  await nextTurn();
+  await yieldToEventLoop();
   await clock.advance(30_000);
-  await nextTurn();
+  await yieldToEventLoop();
   expect(onDone).not.toHaveBeenCalled();
   if (how === 'responds') response.tell();
   else await clock.advance(30_000);

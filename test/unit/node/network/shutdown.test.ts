@@ -1,8 +1,8 @@
 /** What SIGTERM does, as docs/operate/draining.md and the description of `network.onTerminate` specify it. */
 import { describe, expect, it } from 'vitest';
-import { decideTermination, type TerminateState } from '../../../../node/network/shutdown.js';
+import { chooseSigtermAction, type SigtermContext } from '../../../../node/network/shutdown.js';
 
-const MEMBER: TerminateState = {
+const MEMBER: SigtermContext = {
   isMember: true,
   isGoingAway: false,
   drain: 'serving',
@@ -11,7 +11,7 @@ const MEMBER: TerminateState = {
 };
 
 describe('SIGTERM', () => {
-  it.each<[string, Partial<TerminateState>, string]>([
+  it.each<[string, Partial<SigtermContext>, string]>([
     ['stops a standalone node, whatever is configured', { isMember: false, configured: 'drain' }, 'stop'],
     ['sends a member away by default', {}, 'away'],
     ['drains a member whose folder has no default', { folderDefault: undefined }, 'drain'],
@@ -22,6 +22,6 @@ describe('SIGTERM', () => {
     ['ends with the result of a finished drain, even in away mode', { drain: 'drained' }, 'drain'],
     ['starts no drain on a node that is already going away', { isGoingAway: true, configured: 'drain' }, 'away'],
   ])('%s', (_name, state, action) => {
-    expect(decideTermination({ ...MEMBER, ...state })).toBe(action);
+    expect(chooseSigtermAction({ ...MEMBER, ...state })).toBe(action);
   });
 });

@@ -1,8 +1,13 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Contacts, type Dialled, dialOnDemand, type LostContact } from '../../../../node/peers/contacts.js';
+import {
+  type DialableMember,
+  dialOnDemand,
+  type LostContact,
+  PeerConnectionManager,
+} from '../../../../node/peers/contacts.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import type { ByteStream, Host } from '../../../../protocol/runtime/p2p/host.js';
-import { orAborted } from '../../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal } from '../../../../protocol/runtime/waiting/deadline.js';
 import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -19,7 +24,7 @@ class FakeHost implements Pick<Host, 'connect' | 'disconnect' | 'isConnected' | 
 
   async connect(peer: string, _: readonly string[], signal: AbortSignal): Promise<void> {
     this.dialled.push(peer);
-    if (this.silent.has(peer)) await orAborted(new Promise(() => {}), signal);
+    if (this.silent.has(peer)) await raceWithAbortSignal(new Promise(() => {}), signal);
     if (this.down.has(peer)) throw new Error('no way', { cause: Object.assign(new Error(), { code: 'ECONNREFUSED' }) });
     this.turn(peer, true);
   }
@@ -52,10 +57,10 @@ class FakeHost implements Pick<Host, 'connect' | 'disconnect' | 'isConnected' | 
 describe('a node among three hundred', () => {
   let host: FakeHost;
   let clock: ManualClock;
-  let contacts: Contacts;
+  let contacts: PeerConnectionManager;
   let changes = 0;
   const signal = new AbortController().signal;
-  const members = (): Dialled[] =>
+  const members = (): DialableMember[] =>
     peers.map((peer) => ({ peer, domain: peer, isWell: true, addresses: ['/ip4/127.0.0.1/tcp/1'] }));
   const stranger = () => peers.find((peer) => !contacts.contacts.has(peer)) as string;
   const anyContact = () => [...contacts.contacts][0] as string;
@@ -63,7 +68,7 @@ describe('a node among three hundred', () => {
   beforeEach(async () => {
     host = new FakeHost();
     clock = new ManualClock();
-    contacts = new Contacts({
+    contacts = new PeerConnectionManager({
       ...{
         host,
         clock,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Heartbeats } from '../../../../node/peers/heartbeats.js';
-import { decodeDigest, encodeDigest, heartbeatTopic } from '../../../../protocol/membership/heartbeat.js';
+import { decodeHeartbeat, encodeHeartbeat, heartbeatTopic } from '../../../../protocol/membership/heartbeat.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../../../protocol/runtime/p2p/host.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
@@ -60,7 +60,7 @@ describe('heartbeats', () => {
     hearsCoordinator: true,
   });
   const digest = (sequence: number, peerId = other.peerId) =>
-    encodeDigest({ ...state(), peerId, sequence, sentAt: clock.now() });
+    encodeHeartbeat({ ...state(), peerId, sequence, sentAt: clock.now() });
   const turn = () => new Promise((resolve) => setImmediate(resolve));
 
   beforeEach(async () => {
@@ -81,7 +81,7 @@ describe('heartbeats', () => {
     expect(gossip.subscribed?.[0]).toBe(heartbeatTopic(NETWORK));
     clock.advance(10_000);
     await turn();
-    const said = gossip.published.map(decodeDigest);
+    const said = gossip.published.map(decodeHeartbeat);
     expect(said.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5]);
     expect(said[0]).toMatchObject({ peerId: own.peerId, boot: 3, state: 'serving', hearsCoordinator: true });
     expect(said.map(({ sentAt }) => sentAt - (said[0]?.sentAt ?? 0))).toEqual([0, 2000, 4000, 6000, 8000]);
@@ -108,7 +108,7 @@ describe('heartbeats', () => {
     );
     await heartbeats.start();
     const newer = { ...state(), announces: true, peerId: other.peerId, sequence: 1, sentAt: clock.now() };
-    gossip.from(other.peerId, encodeDigest(newer));
+    gossip.from(other.peerId, encodeHeartbeat(newer));
     clock.advance(10_000);
     await turn();
     expect(gossip.published).toEqual([]);
@@ -116,7 +116,7 @@ describe('heartbeats', () => {
     clock.advance(4000);
     await turn();
     expect(older).toEqual([2]);
-    expect(gossip.published.map(decodeDigest).map(({ announces }) => announces)).toEqual([true, true]);
+    expect(gossip.published.map(decodeHeartbeat).map(({ announces }) => announces)).toEqual([true, true]);
     clock.advance(60_000);
     const { length } = gossip.published;
     clock.advance(60_000);
@@ -131,7 +131,7 @@ describe('heartbeats', () => {
     gossip.failing = false;
     clock.advance(2000);
     await turn();
-    expect(gossip.published.map((bytes) => decodeDigest(bytes).sequence)).toEqual([3]);
+    expect(gossip.published.map((bytes) => decodeHeartbeat(bytes).sequence)).toEqual([3]);
   });
 
   it('of others are heard when they are members, speak for themselves and say something newer', async () => {

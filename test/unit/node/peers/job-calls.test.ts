@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { jobErrors } from '../../../../node/jobs/errors.js';
-import type { ElsewhereJob, JobWord } from '../../../../node/jobs/handover/remote-runs.js';
+import type { RemoteJob, RemoteJobStatus } from '../../../../node/jobs/handover/remote-runs.js';
 import { JobCalls } from '../../../../node/peers/job-calls.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -19,7 +19,7 @@ async function nodes() {
   const [home, executor] = [await hosts.start(), await hosts.start()];
   await executor.connect(home.peerId, home.addresses(), AbortSignal.timeout(HANG_MS));
   const heard: string[][] = [];
-  const known = new Map<string, JobWord>([
+  const known = new Map<string, RemoteJobStatus>([
     [`${ANNA}/${FIRST}`, 'running'],
     [`${BERT}/${SECOND}`, 'finished'],
   ]);
@@ -40,7 +40,7 @@ async function nodes() {
   return { home, executor, calls, heard, setHome: (peer: string | undefined) => (homeOf = peer) };
 }
 
-const item = (account: string, job: string, peer: string): ElsewhereJob => ({
+const item = (account: string, job: string, peer: string): RemoteJob => ({
   account,
   job,
   peer,

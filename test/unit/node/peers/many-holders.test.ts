@@ -1,10 +1,10 @@
 /** A node's way to a large blob that it lacks, from the finder of replication down to the streams. */
 import { afterEach, expect, it } from 'vitest';
 import { BlobFinder } from '../../../../node/network/replication/blob-finder.js';
-import type { Holders } from '../../../../node/network/replication/holders.js';
-import { NetworkLanes } from '../../../../node/peers/lanes.js';
+import type { HolderList } from '../../../../node/network/replication/holders.js';
+import { ReplicationTransport } from '../../../../node/peers/lanes.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
-import { Background } from '../../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
@@ -37,18 +37,18 @@ it('a large blob comes from all its holders at once, and one that stops does not
       return packet;
     });
   }
-  const lane = new NetworkLanes({
+  const lane = new ReplicationTransport({
     ...{ blobs, clock, log, accountLog: {} as AccountLog, mayStore: async () => undefined, isLarge: () => true },
     host: { ...host, findProviders: async function* () {} },
     likelyHolders: () => names.map((peer) => ({ peer })),
   });
-  const background = new Background({ log });
+  const background = new BackgroundTasks({ log });
   await new Promise<void>((resolve) => {
     const finder: BlobFinder = new BlobFinder(
       {
         ...{ blobs, lane, clock, random, logger: log, background, isWanted: () => true },
         ledger: { confirmBlobs: async () => {} },
-        holders: { list: () => [] } as unknown as Holders,
+        holders: { list: () => [] } as unknown as HolderList,
         allowance: { fetchInMs: () => 0, chargeFetch: () => () => {} },
         onFound: () => (blobs.has(id) ? resolve() : find()),
       },

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { PeerBook } from '../../../../node/peers/peer-book.js';
 import type { PeerStatus } from '../../../../protocol/calls/register.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { REPOSITORY_DOMAIN } from '../../../../protocol/trust/credential.js';
+import { REPOSITORY_FAILURE_DOMAIN } from '../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
 import { Papers, statusOf } from '../../../fixtures/node/peers/fixture.js';
@@ -94,7 +94,10 @@ describe('the peer book', () => {
     expect(byPeer.get(peer(0))).toMatchObject({ domain: 'institution 0', serving: true, freeBytes: 900 });
     expect(byPeer.get(peer(1))).toMatchObject({ serving: false });
     expect(byPeer.get(peer(2))).toMatchObject({ serving: false, connected: false });
-    expect(byPeer.get(papers.coordinator.peerId)).toMatchObject({ domain: REPOSITORY_DOMAIN, kind: 'repository' });
+    expect(byPeer.get(papers.coordinator.peerId)).toMatchObject({
+      domain: REPOSITORY_FAILURE_DOMAIN,
+      kind: 'repository',
+    });
     expect(byPeer.has(me.peerId)).toBe(false);
   });
 

@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { ACCOUNT_PAUSE_MS, accountKey, Providing, UNPACED_ACCOUNTS } from '../../../../node/peers/providing.js';
+import {
+  DHT_ACCOUNT_PUBLISH_PAUSE_MS,
+  DhtProviderPublisher,
+  getAccountDhtKey,
+  UNTHROTTLED_DHT_ACCOUNTS_MAX,
+} from '../../../../node/peers/providing.js';
 import type { BlobRef } from '../../../../protocol/blobs/blob.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { driveUntil } from '../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -15,7 +20,7 @@ function world(sizes: Record<string, number>, homed: string[] = []) {
   let added: (ref: BlobRef) => void = () => {};
   let met: (event: { peer: string; connected: boolean }) => void = () => {};
   const state = { failing: false };
-  const providing = new Providing(
+  const providing = new DhtProviderPublisher(
     {
       host: {
         provide: async (blob) => {
@@ -92,7 +97,7 @@ describe('provider records', () => {
     const { clock, provided, providing } = world({ old: 1000 }, ['00000000000000a1']);
     await providing.start();
     await driveUntil(clock, () => provided.length === 2);
-    expect(provided).toEqual([accountKey('00000000000000a1'), 'old']);
+    expect(provided).toEqual([getAccountDhtKey('00000000000000a1'), 'old']);
     await providing.stop();
   });
 
@@ -113,12 +118,14 @@ describe('provider records', () => {
 
 describe('the records of many accounts', () => {
   const PACED = 20;
-  const homed = Array.from({ length: UNPACED_ACCOUNTS + PACED }, (_, index) => index.toString(16).padStart(16, '0'));
-  const keys = homed.map(accountKey);
+  const homed = Array.from({ length: UNTHROTTLED_DHT_ACCOUNTS_MAX + PACED }, (_, index) =>
+    index.toString(16).padStart(16, '0'),
+  );
+  const keys = homed.map(getAccountDhtKey);
 
   /** Lets everything happen that needs no time. */
   async function standStill(): Promise<void> {
-    for (let turn = 0; turn < 2 * homed.length; turn++) await nextTurn();
+    for (let turn = 0; turn < 2 * homed.length; turn++) await yieldToEventLoop();
   }
 
   async function begun(sizes: Record<string, number> = {}) {
@@ -131,14 +138,14 @@ describe('the records of many accounts', () => {
 
   it('are given at once for the first, and for the rest at a pace; a stop does not wait for them', async () => {
     const { clock, provided, providing } = await begun();
-    expect(provided).toEqual(keys.slice(0, UNPACED_ACCOUNTS));
+    expect(provided).toEqual(keys.slice(0, UNTHROTTLED_DHT_ACCOUNTS_MAX));
     for (let more = 1; more <= 3; more++) {
-      clock.advance(ACCOUNT_PAUSE_MS);
+      clock.advance(DHT_ACCOUNT_PUBLISH_PAUSE_MS);
       await standStill();
-      expect(provided).toHaveLength(UNPACED_ACCOUNTS + more);
+      expect(provided).toHaveLength(UNTHROTTLED_DHT_ACCOUNTS_MAX + more);
     }
     await providing.stop();
-    expect([provided.length, clock.timersLeft]).toEqual([UNPACED_ACCOUNTS + 3, 0]);
+    expect([provided.length, clock.timersLeft]).toEqual([UNTHROTTLED_DHT_ACCOUNTS_MAX + 3, 0]);
   });
 
   it('hold up neither an old large blob nor a new one', async () => {
@@ -146,7 +153,7 @@ describe('the records of many accounts', () => {
     add('new', 1000);
     await standStill();
     expect(provided.filter((key) => !keys.includes(key))).toEqual(['old', 'new']);
-    expect(provided).toHaveLength(UNPACED_ACCOUNTS + 2);
+    expect(provided).toHaveLength(UNTHROTTLED_DHT_ACCOUNTS_MAX + 2);
     await providing.stop();
   });
 

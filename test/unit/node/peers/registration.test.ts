@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { admit } from '../../../../coordinator/members/admission.js';
-import { Registration, type RegistrationDeps } from '../../../../node/peers/registration.js';
+import { decideNodeAdmission } from '../../../../coordinator/members/admission.js';
+import { CoordinatorRegistration, type CoordinatorRegistrationDeps } from '../../../../node/peers/registration.js';
 import {
-  HELLO_STARTS_MAX,
+  type CoordinatorToNodeMessage,
+  HELLO_BOOT_HISTORY_MAX,
   type HelloMessage,
-  type RegisterDown,
-  type RegisterUp,
+  type NodeToCoordinatorMessage,
   registerChannel,
 } from '../../../../protocol/calls/register.js';
 import { registerErrors } from '../../../../protocol/calls/register-errors.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { hostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
-import { Lineage } from '../../../../protocol/runtime/store/lineage.js';
+import { DataFolderLineage } from '../../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { type MessageChannel, serveChannel } from '../../../../protocol/wire/channel.js';
 import { drive, driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
@@ -34,7 +34,7 @@ const DIGEST = {
   heads: [],
 };
 
-let running: Registration[] = [];
+let running: CoordinatorRegistration[] = [];
 let key: NodeKey;
 let papers: Papers;
 beforeEach(async () => {
@@ -48,10 +48,10 @@ afterEach(async () => {
 
 /** A coordinator that says what a test tells it to. */
 class Coordinator {
-  readonly heard: RegisterUp[] = [];
+  readonly heard: NodeToCoordinatorMessage[] = [];
   readonly lines: Channel[] = [];
   /** What follows a hello; undefined: nothing. */
-  answer: (() => RegisterDown | undefined) | undefined;
+  answer: (() => CoordinatorToNodeMessage | undefined) | undefined;
   private readonly clock: ManualClock;
 
   constructor(clock: ManualClock) {
@@ -69,7 +69,7 @@ class Coordinator {
     for await (const message of channel.messages()) this.heard.push(message);
   }
 
-  welcome(): RegisterDown {
+  welcome(): CoordinatorToNodeMessage {
     return {
       kind: 'welcome',
       digestIntervalMs: 1000,
@@ -98,7 +98,7 @@ class Coordinator {
   }
 }
 
-async function world(change: Partial<RegistrationDeps> = {}) {
+async function world(change: Partial<CoordinatorRegistrationDeps> = {}) {
   const clock = new ManualClock();
   const network = new MemoryNetwork();
   const coordinator = new Coordinator(clock);
@@ -107,7 +107,7 @@ async function world(change: Partial<RegistrationDeps> = {}) {
   const members = await papers.list();
   const token = papers.credential(key, 'own', clock.now());
   const told: string[] = [];
-  const registration = new Registration(
+  const registration = new CoordinatorRegistration(
     {
       host: network.host(key.peerId),
       members,
@@ -283,8 +283,9 @@ describe('registering', () => {
     const nonceOf = (start: number) => start.toString(16).padStart(32, '0');
     const clock = new ManualClock();
     const disk = new MemoryStore();
-    for (let start = 1; start <= 30; start++) await (await Lineage.open(disk, clock, nonceOf(start))).announce();
-    const lineage = await Lineage.open(disk, clock, nonceOf(31));
+    for (let start = 1; start <= 30; start++)
+      await (await DataFolderLineage.open(disk, clock, nonceOf(start))).announce();
+    const lineage = await DataFolderLineage.open(disk, clock, nonceOf(31));
     const {
       clock: time,
       coordinator,
@@ -295,7 +296,7 @@ describe('registering', () => {
         boot: 31,
         bootNonce: lineage.nonce,
         storeId: '0'.repeat(32),
-        starts: [...lineage.earlierStarts(HELLO_STARTS_MAX, asked)],
+        starts: [...lineage.earlierStarts(HELLO_BOOT_HISTORY_MAX, asked)],
         version: '1.0.0',
         publicUrl: null,
         addresses: [],
@@ -306,7 +307,7 @@ describe('registering', () => {
     coordinator.answer = () => {
       const hello = coordinator.heard.at(-1) as HelloMessage;
       const last = { boot: 2, bootNonce: nonceOf(2), storeId: hello.storeId, mark: 0 };
-      const admission = admit(
+      const admission = decideNodeAdmission(
         { peerId: key.peerId, nowMs: 0, ...hello },
         { revoked: false, credentialExpiresAtMs: 1, last, live: false, reachable: true, reachableReason: '' },
         { nowMs: 0, graceMs: 1, versionMin: '0', requireReachableUrl: false },
@@ -341,7 +342,7 @@ describe('registering', () => {
     let asked = 0;
     let said: string | undefined;
     const network = new MemoryNetwork();
-    const shut: RegistrationDeps['host'] = {
+    const shut: CoordinatorRegistrationDeps['host'] = {
       ...network.host(key.peerId),
       peerId: key.peerId,
       isConnected: () => false,
@@ -373,7 +374,7 @@ describe('registering', () => {
     let tries = 0;
     let asked = 0;
     const network = new MemoryNetwork();
-    const shut: RegistrationDeps['host'] = {
+    const shut: CoordinatorRegistrationDeps['host'] = {
       ...network.host(key.peerId),
       peerId: key.peerId,
       isConnected: () => false,

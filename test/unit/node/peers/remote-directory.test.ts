@@ -4,13 +4,13 @@ import { directoryCalls } from '../../../../protocol/calls/directory.js';
 import { directoryErrors } from '../../../../protocol/calls/directory-errors.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { type AnsweredCall, answer, serveCalls } from '../../../../protocol/wire/rpc.js';
+import { defineRpcHandler, type RpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
 
-async function world(...calls: AnsweredCall[]) {
+async function world(...calls: RpcHandler[]) {
   const network = new MemoryNetwork();
   await serveCalls({ host: network.host('coordinator'), clock: systemClock, log: silentLogger }, 'directory', calls);
   const host = network.host('node');
@@ -27,7 +27,7 @@ async function collect<T>(source: AsyncIterable<T>): Promise<T[]> {
 describe('the network’s directory', () => {
   it('that is not connected, cannot be reached, or breaks is away: one clear error', async () => {
     const { network, host, directory } = await world(
-      answer(directoryCalls.byId, async () => {
+      defineRpcHandler(directoryCalls.byId, async () => {
         throw new Error('a fault of its own');
       }),
     );
@@ -40,10 +40,10 @@ describe('the network’s directory', () => {
 
   it('that refuses is not away: what it says is passed on', async () => {
     const { host, directory } = await world(
-      answer(directoryCalls.claim, async () => {
+      defineRpcHandler(directoryCalls.claim, async () => {
         throw directoryErrors('email-taken');
       }),
-      answer(directoryCalls.byId, async () => ({ account: null })),
+      defineRpcHandler(directoryCalls.byId, async () => ({ account: null })),
     );
     await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const claim = { account: hex(1), email: 'a@b.se', username: 'abc', passwordHash: 'x' };
@@ -54,7 +54,7 @@ describe('the network’s directory', () => {
   it('tells a key that was taken back from one that nobody ever had, unless it is too old to know', async () => {
     const said = [{ revoked: true }, { revoked: false }, {}];
     const { host, directory } = await world(
-      answer(directoryCalls.byKeyHash, async () => ({ account: null, ...said.shift() })),
+      defineRpcHandler(directoryCalls.byKeyHash, async () => ({ account: null, ...said.shift() })),
     );
     await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const ask = () => directory.byKeyHash('0'.repeat(64));
@@ -66,7 +66,7 @@ describe('the network’s directory', () => {
     let stuck = false;
     let asked = 0;
     const { host, directory } = await world(
-      answer(directoryCalls.leases, async ({ after }) => {
+      defineRpcHandler(directoryCalls.leases, async ({ after }) => {
         asked += 1;
         const rest = stuck ? all : all.filter(({ account }) => after === undefined || account > after);
         return { leases: rest.slice(0, 200), more: stuck || rest.length > 200 };

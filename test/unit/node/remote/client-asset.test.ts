@@ -7,9 +7,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type ClientPin, clientErrors, fetchClient, hasClient } from '../../../../node/remote/assets/client-asset.js';
+import {
+  clientErrors,
+  fetchClient,
+  hasClient,
+  type WebClientPackagePin,
+} from '../../../../node/remote/assets/client-asset.js';
 import { readTar } from '../../../../node/remote/assets/tar.js';
-import { ClientKeeper } from '../../../../node/web/client-keeper.js';
+import { WebClientInstaller } from '../../../../node/web/client-installer.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -34,9 +39,9 @@ const WHOLE: TarEntry[] = [
 function pinned(entries: TarEntry[]) {
   const bytes = gzipSync(tar(entries));
   const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
-  const pin: ClientPin = { name: 'client', version: '25.1.2', integrity };
+  const pin: WebClientPackagePin = { name: 'client', version: '25.1.2', integrity };
   let packed = 0;
-  const pack = async (_pin: ClientPin, work: string) => {
+  const pack = async (_pin: WebClientPackagePin, work: string) => {
     packed += 1;
     await writeFile(join(work, 'client.tgz'), bytes);
     return join(work, 'client.tgz');
@@ -116,7 +121,7 @@ describe('fetching the client', () => {
 
   it('takes no longer than it may', async () => {
     const { pin } = pinned(WHOLE);
-    const pack = (_pin: ClientPin, _work: string, signal: AbortSignal) =>
+    const pack = (_pin: WebClientPackagePin, _work: string, signal: AbortSignal) =>
       new Promise<string>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
     await expect(fetchClient({ folder, pin, pack, deadlineMs: 20 })).rejects.toMatchObject({ code: 'client/too-slow' });
   });
@@ -238,7 +243,7 @@ describe('the keeper of the client', () => {
       await makeClientFolder(place);
       return { version: '25.1.2', fetched: true };
     };
-    const keeper = new ClientKeeper({ clock, log: silentLogger, fetch }, { folder: null, own: [folder] });
+    const keeper = new WebClientInstaller({ clock, log: silentLogger, fetch }, { folder: null, own: [folder] });
     let seen = nextTry();
     await keeper.start();
     await seen;
@@ -263,7 +268,10 @@ describe('the keeper of the client', () => {
       return { version: '25.1.2', fetched: true };
     };
     const own = [join(parent, 'read-only'), folder];
-    const keeper = new ClientKeeper({ clock: new ManualClock(), log: silentLogger, fetch }, { folder: null, own });
+    const keeper = new WebClientInstaller(
+      { clock: new ManualClock(), log: silentLogger, fetch },
+      { folder: null, own },
+    );
     await keeper.start();
     await settled();
     expect(keeper.state).toEqual({ is: 'ready', folder });
@@ -274,9 +282,9 @@ describe('the keeper of the client', () => {
     const own = { folder, own: [] };
     await mkdir(folder);
     const deps = { clock: new ManualClock(), log: silentLogger };
-    await expect(new ClientKeeper(deps, own).start()).rejects.toMatchObject({ code: 'client/incomplete' });
+    await expect(new WebClientInstaller(deps, own).start()).rejects.toMatchObject({ code: 'client/incomplete' });
     await makeClientFolder(folder);
-    const keeper = new ClientKeeper(deps, own);
+    const keeper = new WebClientInstaller(deps, own);
     await keeper.start();
     expect(keeper.state).toEqual({ is: 'ready', folder });
   });

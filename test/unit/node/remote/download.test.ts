@@ -2,9 +2,9 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
-import { lastingUri } from '../../../../node/data/datasets/origin-uri.js';
-import { zipOf as streamedZip } from '../../../../node/formats/archives/zip-writer.js';
-import { HostPauses, retryAfterMs } from '../../../../node/remote/host-pauses.js';
+import { getStorableUri } from '../../../../node/data/datasets/origin-uri.js';
+import { streamZipArchive as streamedZip } from '../../../../node/formats/archives/zip-writer.js';
+import { HostRateLimits, retryAfterMs } from '../../../../node/remote/host-pauses.js';
 import { zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
 import { downloaded, jumpingClock, servingFile, webServer } from '../../../fixtures/node/remote/servers.js';
 
@@ -46,7 +46,7 @@ describe('Retry-After', () => {
 
   it('holds back other downloads from that host only, and is bounded for all of them together', async () => {
     const { url, requests } = await refusing(3, 429, '30');
-    const deps = { clock: jumpingClock(), pauses: new HostPauses() };
+    const deps = { clock: jumpingClock(), pauses: new HostRateLimits() };
     await expect(downloaded(url, { waitMaxMs: 70_000 }, deps)).rejects.toThrow('429 Too Many Requests; try again');
     await expect(downloaded(url, { waitMaxMs: 70_000 }, deps)).rejects.toThrow('keeps asking this node to wait');
     await downloaded((await refusing(0, 429)).url, {}, deps);
@@ -57,7 +57,7 @@ describe('Retry-After', () => {
 
   it('fails at once if it is too long, without blocking the host', async () => {
     const { url } = await refusing(1, 429, '7200');
-    const deps = { clock: jumpingClock(), pauses: new HostPauses() };
+    const deps = { clock: jumpingClock(), pauses: new HostRateLimits() };
     await expect(downloaded(url, {}, deps)).rejects.toThrow('try again in 120 minutes');
     await downloaded(url, {}, deps);
     expect(deps.clock.monotonic()).toBe(0);
@@ -140,6 +140,6 @@ describe('a file in a remote ZIP archive', () => {
   });
 
   it('is not recorded as a source if its link has a password, and neither is an FTP link', () => {
-    expect([link('http://a:b@host', 0, 1), 'ftp://a:b@host/x'].map(lastingUri)).toEqual([undefined, undefined]);
+    expect([link('http://a:b@host', 0, 1), 'ftp://a:b@host/x'].map(getStorableUri)).toEqual([undefined, undefined]);
   });
 });

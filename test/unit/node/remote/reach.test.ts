@@ -1,40 +1,45 @@
 import { expect, it } from 'vitest';
-import { hostOf, privateHost, refusalOf, webUrl } from '../../../../node/remote/reach.js';
+import {
+  checkDownloadHost,
+  getBareHostname,
+  parseHttpUrl,
+  privateHostSchema,
+} from '../../../../node/remote/allowed-hosts.js';
 
 it('only public addresses are reached, whatever they are written as', () => {
   for (const address of ['93.184.215.14', '2606:2800:21f:cb07:6820:80da:af6b:8b2c']) {
-    expect(refusalOf([], 'data.example', [address]), address).toBeUndefined();
+    expect(checkDownloadHost([], 'data.example', [address]), address).toBeUndefined();
   }
   const refused = `
     127.0.0.1 127.8.9.1 0.0.0.0 10.1.2.3 172.16.0.1 192.168.1.1 169.254.169.254 100.64.0.1 198.18.0.1 192.0.2.1 224.0.0.1
     255.255.255.255 :: ::1 fe80::1 fe80::1%eth0 fd00::1 fec0::1 ff02::1 ::ffff:10.0.0.1 ::ffff:7f00:1 64:ff9b::a00:1
     2002:a00:1:: 2001:db8::1 ::7f00:1 ::10.0.0.1 4000::1 168.63.129.16 ::ffff:168.63.129.16 nonsense`;
   for (const address of refused.trim().split(/\s+/)) {
-    expect(refusalOf([], 'data.example', [address]), address).toContain('private network');
+    expect(checkDownloadHost([], 'data.example', [address]), address).toContain('private network');
   }
 });
 
 it('one private address of a name is enough to refuse it, and none is no address', () => {
-  expect(refusalOf([], 'data.example', ['93.184.215.14', '10.0.0.1'])).toContain('data.example');
-  expect(refusalOf([], 'data.example', [])).toContain('has no address');
+  expect(checkDownloadHost([], 'data.example', ['93.184.215.14', '10.0.0.1'])).toContain('data.example');
+  expect(checkDownloadHost([], 'data.example', [])).toContain('has no address');
 });
 
 it('the administrator allows hosts by name, by address or by range, and no others', () => {
   const allowed = ['Data.lab.example', '10.20.0.0/16', '127.0.0.5', 'fd12::/16'];
-  for (const one of allowed) expect(privateHost.safeParse(one).success, one).toBe(true);
-  expect(privateHost.safeParse('http://data.lab.example/').success).toBe(false);
-  expect(refusalOf(allowed, 'data.lab.example', ['192.168.0.9'])).toBeUndefined();
-  expect(refusalOf(allowed, 'other.example', ['10.20.3.4', 'fd12::9'])).toBeUndefined();
-  expect(refusalOf(allowed, 'other.example', ['10.21.3.4'])).toBeDefined();
-  expect(refusalOf(allowed, 'other.example', ['127.0.0.1'])).toBeDefined();
-  expect(refusalOf(allowed, 'evil.data.lab.example', ['192.168.0.9'])).toBeDefined();
+  for (const one of allowed) expect(privateHostSchema.safeParse(one).success, one).toBe(true);
+  expect(privateHostSchema.safeParse('http://data.lab.example/').success).toBe(false);
+  expect(checkDownloadHost(allowed, 'data.lab.example', ['192.168.0.9'])).toBeUndefined();
+  expect(checkDownloadHost(allowed, 'other.example', ['10.20.3.4', 'fd12::9'])).toBeUndefined();
+  expect(checkDownloadHost(allowed, 'other.example', ['10.21.3.4'])).toBeDefined();
+  expect(checkDownloadHost(allowed, 'other.example', ['127.0.0.1'])).toBeDefined();
+  expect(checkDownloadHost(allowed, 'evil.data.lab.example', ['192.168.0.9'])).toBeDefined();
 });
 
 it('an address in a URL is judged as what it stands for', () => {
   for (const text of ['http://0x7f.1/', 'http://2130706433/', 'http://127.1/', 'http://[::ffff:127.0.0.1]/']) {
-    const host = hostOf(webUrl(text) as URL);
-    expect(refusalOf([], host, [host]), text).toBeDefined();
+    const host = getBareHostname(parseHttpUrl(text) as URL);
+    expect(checkDownloadHost([], host, [host]), text).toBeDefined();
   }
-  expect(webUrl('gopher://a.example/')).toBeUndefined();
-  expect(webUrl('../b', webUrl('https://a.example/x/y'))?.href).toBe('https://a.example/b');
+  expect(parseHttpUrl('gopher://a.example/')).toBeUndefined();
+  expect(parseHttpUrl('../b', parseHttpUrl('https://a.example/x/y'))?.href).toBe('https://a.example/b');
 });

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { helpHtml } from '../../../../node/toolbox/help/help.js';
+import { renderToolHelp } from '../../../../node/toolbox/help/help.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { fakeContext, HISTORY, id } from '../../../fixtures/node/toolbox/fake-context.js';
@@ -198,7 +198,7 @@ describe('help', () => {
 
       [click](javascript:alert(1)) \`ok <https://example.org/a>\`_ \`bad <javascript:alert(1)>\`_
     `;
-    const html = helpHtml(help, 'restructuredtext');
+    const html = renderToolHelp(help, 'restructuredtext');
     expect(html).toContain('<h2>Title</h2>');
     expect(html).toContain('<strong>bold</strong>, <em>soft</em> and <code>code &lt;b&gt;</code>');
     expect(html).toContain('<pre>literal &lt;x&gt;\n  deeper</pre>');

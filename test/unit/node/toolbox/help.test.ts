@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { helpHtml } from '../../../../node/toolbox/help/help.js';
+import { renderToolHelp } from '../../../../node/toolbox/help/help.js';
 
-const rst = (text: string) => helpHtml(text, 'restructuredtext');
+const rst = (text: string) => renderToolHelp(text, 'restructuredtext');
 
 describe('reStructuredText', () => {
   it.each([
@@ -129,7 +129,7 @@ describe('reStructuredText', () => {
 });
 
 describe('Markdown', () => {
-  const markdown = (text: string) => helpHtml(text, 'markdown');
+  const markdown = (text: string) => renderToolHelp(text, 'markdown');
   it('headings, lists, code, tables and links', () => {
     expect(markdown('# A\n\n- **b**\n\n`c`\n\n```x" y\n<z>\n```')).toBe(
       '<h1>A</h1>\n<ul>\n<li><strong>b</strong></li>\n</ul>\n<p><code>c</code></p>\n<pre><code>&lt;z&gt;\n</code></pre>\n',
@@ -151,7 +151,7 @@ describe('Markdown', () => {
 });
 
 it('any other format is shown as it is written', () => {
-  expect(helpHtml('  <b>\n   x', 'plain_text')).toBe('<pre>&lt;b&gt;\n x</pre>');
+  expect(renderToolHelp('  <b>\n   x', 'plain_text')).toBe('<pre>&lt;b&gt;\n x</pre>');
 });
 
 describe('whatever is written', () => {
@@ -237,7 +237,7 @@ describe('whatever is written', () => {
 
   it.each(['restructuredtext', 'markdown', 'plain_text'])('%s gives nothing but our own tags', (format) => {
     fc.assert(
-      fc.property(text, (given) => check(helpHtml(given, format))),
+      fc.property(text, (given) => check(renderToolHelp(given, format))),
       { numRuns: 600 },
     );
   });

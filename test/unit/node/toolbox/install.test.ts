@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { installOffline } from '../../../../node/commands/tool-admin/toolbox-offline.js';
+import { installLocalWrappers } from '../../../../node/commands/tool-admin/toolbox-offline.js';
 import { createDataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
@@ -28,7 +28,7 @@ async function repository(name: string, files: Record<string, string>): Promise<
 }
 
 const install = (source: string, data: string) =>
-  installOffline(source, join(folder.path, data, 'tools'), undefined, silentLogger, {
+  installLocalWrappers(source, join(folder.path, data, 'tools'), undefined, silentLogger, {
     options,
     toolData: join(folder.path, data, 'tool-data'),
   });

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LoadedTool } from '../../../../node/toolbox/loaded.js';
-import { containersOf } from '../../../../node/toolbox/requirements/requirements.js';
+import { getToolContainers } from '../../../../node/toolbox/requirements/requirements.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
 import { runTool, temporaryFolder, toolboxOf } from '../../../fixtures/node/toolbox/run-tool.js';
@@ -65,7 +65,7 @@ describe('requirements', () => {
       { type: 'docker', name: 'quay.io/x/y:1--0', version: undefined },
       { type: 'singularity', name: '/opt/y.sif', version: undefined },
     ]);
-    expect(containersOf(tool)).toEqual([
+    expect(getToolContainers(tool)).toEqual([
       { type: 'docker', image: 'quay.io/x/y:1--0' },
       { type: 'singularity', image: '/opt/y.sif' },
     ]);

@@ -1,9 +1,15 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { importBoundary, SourceLibrary } from '../../../../node/toolbox/wrapper/sources.js';
+import { getImportRootFolder, SourceFileCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../../../node/toolbox/wrapper/wrapper-file.js';
-import { element, elements, isElement, textOf, type XmlElement } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  isElement,
+  type XmlElement,
+} from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import { temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -20,7 +26,7 @@ async function put(files: Record<string, string>): Promise<void> {
 }
 
 async function expandFile(name: string, boundary = folder.path) {
-  const library = new SourceLibrary();
+  const library = new SourceFileCache();
   return expandWrapper(await library.read(join(folder.path, name)), boundary, library);
 }
 
@@ -158,18 +164,18 @@ describe('tokens', () => {
       '<token name="@A@">x@B@</token><token name="@B@"><![CDATA[<b>]]></token><token name="__KEY">name</token><macro name="@C@" type="token">c</macro><token name="@E@"/>',
       '<help>1 @A@ 2</help><z __KEY="@A@@C@@E@"/>',
     );
-    expect(textOf(element(root, 'help'))).toBe('1 x<b> 2');
-    expect(element(root, 'z')?.attributes).toEqual({ name: 'x<b>c' });
+    expect(elementText(childElement(root, 'help'))).toBe('1 x<b> 2');
+    expect(childElement(root, 'z')?.attributes).toEqual({ name: 'x<b>c' });
   });
 
   it('of several lines keep the lines of their file for whoever asks', async () => {
     await put({ 'm.xml': '<macros>\n<token name="@T@"><![CDATA[\n  two\n  three\n]]></token>\n</macros>' });
     const { root } = await expanded('<import>m.xml</import>', '<command>a\n@T@b\nc</command>');
-    const { spotOfLine } = await import('../../../../node/toolbox/wrapper/wrapper-xml.js');
-    const command = element(root, 'command') as XmlElement;
-    expect(textOf(command)).toBe('a\n\n  two\n  three\nb\nc');
+    const { getTextLineLocation } = await import('../../../../node/toolbox/wrapper/wrapper-xml.js');
+    const command = childElement(root, 'command') as XmlElement;
+    expect(elementText(command)).toBe('a\n\n  two\n  three\nb\nc');
     const places = [0, 1, 2, 3, 4, 5]
-      .map((line) => spotOfLine(command, line))
+      .map((line) => getTextLineLocation(command, line))
       .map((spot) => `${spot.file.split('/').at(-1)}:${spot.line}`);
     expect(places).toEqual(['tool.xml:3', 'tool.xml:4', 'm.xml:3', 'm.xml:4', 'm.xml:5', 'tool.xml:5']);
   });
@@ -187,7 +193,7 @@ describe('tokens', () => {
       '<x a="@A@" b="@B@" c="@C@"/>',
       { 'm.xml': '<macros><token name="@A@">imported</token><token name="@B@">imported</token></macros>' },
     );
-    expect(element(root, 'x')?.attributes).toEqual({ a: 'own', b: 'imported', c: '2' });
+    expect(childElement(root, 'x')?.attributes).toEqual({ a: 'own', b: 'imported', c: '2' });
   });
 
   it('template macros are kept for the templates, with their tokens replaced', async () => {
@@ -280,15 +286,15 @@ describe('import', () => {
 describe('the boundary of imports', () => {
   it('is the repository that a folder or a wrapper is in', async () => {
     await put({ '.git/HEAD': '', 'tools/a/t.xml': '', 'tools/macros.xml': '<macros/>' });
-    expect(importBoundary(join(folder.path, 'tools/a'), 'folder')).toBe(folder.path);
-    expect(importBoundary(join(folder.path, 'tools/a/t.xml'), 'file')).toBe(folder.path);
+    expect(getImportRootFolder(join(folder.path, 'tools/a'), 'folder')).toBe(folder.path);
+    expect(getImportRootFolder(join(folder.path, 'tools/a/t.xml'), 'file')).toBe(folder.path);
   });
 
   it('without a repository is the folder, and for a single wrapper two levels more', async () => {
     await put({ 'a/b/c/t.xml': '' });
-    expect(importBoundary(join(folder.path, 'a/b/c'), 'folder')).toBe(join(folder.path, 'a/b/c'));
-    expect(importBoundary(join(folder.path, 'a/b/c/t.xml'), 'file')).toBe(join(folder.path, 'a'));
-    expect(importBoundary('/x/t.xml', 'file')).toBe('/x');
+    expect(getImportRootFolder(join(folder.path, 'a/b/c'), 'folder')).toBe(join(folder.path, 'a/b/c'));
+    expect(getImportRootFolder(join(folder.path, 'a/b/c/t.xml'), 'file')).toBe(join(folder.path, 'a'));
+    expect(getImportRootFolder('/x/t.xml', 'file')).toBe('/x');
   });
 });
 
@@ -342,6 +348,6 @@ describe('macros that grow without end are stopped', () => {
       '<xml name="a"><x><yield/></x></xml>',
       `<expand macro="a">${'<y/>'.repeat(50)}</expand>`.repeat(100),
     );
-    expect(elements(root)).toHaveLength(100);
+    expect(childElements(root)).toHaveLength(100);
   });
 });

@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { LoadedParameter } from '../../../../node/toolbox/loaded.js';
-import { type Axis, axisOf, combine, JOBS_MAX } from '../../../../node/toolbox/parameters/map-over.js';
+import {
+  type BatchAxis,
+  combineBatchAxes,
+  getBatchAxis,
+  JOBS_PER_REQUEST_MAX,
+} from '../../../../node/toolbox/parameters/map-over.js';
 import type { ToolCollection, ToolContext, ToolElement } from '../../../../node/toolbox/tool.js';
 import { fakeContext, fakeDataset, id } from '../../../fixtures/node/toolbox/fake-context.js';
 
@@ -34,7 +39,8 @@ const held = new Map([
 ]);
 const context: ToolContext = { ...fakeContext([]), collection: (wanted) => held.get(wanted) };
 const hdca = (name: string, more: object = {}) => ({ src: 'hdca', id: name, ...more });
-const axis = (more: Partial<LoadedParameter>, raw: unknown) => axisOf('in', parameter(more), raw as never, context);
+const axis = (more: Partial<LoadedParameter>, raw: unknown) =>
+  getBatchAxis('in', parameter(more), raw as never, context);
 
 describe('what makes several jobs of one request', () => {
   it('a list where one dataset is taken: a job for each, which knows its element by name', () => {
@@ -87,13 +93,13 @@ describe('what makes several jobs of one request', () => {
 });
 
 describe('axes together', () => {
-  const plain = (path: string, count: number, linked = true): Axis => ({
+  const plain = (path: string, count: number, linked = true): BatchAxis => ({
     path,
     values: Array.from({ length: count }, (_, index) => `${path}${index}`),
     linked,
   });
-  const chosen = (...axes: Axis[]) => {
-    const combined = combine(axes);
+  const chosen = (...axes: BatchAxis[]) => {
+    const combined = combineBatchAxes(axes);
     return 'wrong' in combined ? combined : combined.chosen.map((map) => [...map.values()].join(' '));
   };
 
@@ -109,7 +115,7 @@ describe('axes together', () => {
     });
     expect(chosen(plain('a', 0))).toMatchObject({ path: 'a', wrong: expect.stringContaining('Nothing') });
     expect(chosen(plain('a', 40, false), plain('b', 40, false))).toMatchObject({
-      wrong: expect.stringContaining(String(JOBS_MAX)),
+      wrong: expect.stringContaining(String(JOBS_PER_REQUEST_MAX)),
     });
     const [flat, deep] = [
       axis({}, hdca('flat')),
@@ -132,7 +138,7 @@ describe('axes together', () => {
 
   it('collections that multiply give a nesting of both', () => {
     const one = axis({}, hdca('flat'))!;
-    const combined = combine([one, { ...one, path: 'other', linked: false }]);
+    const combined = combineBatchAxes([one, { ...one, path: 'other', linked: false }]);
     expect('mapOver' in combined && combined.mapOver).toMatchObject({
       collectionType: 'list:list',
       identifiers: [

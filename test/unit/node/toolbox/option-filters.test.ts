@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Effort } from '../../../../node/toolbox/cheetah/pattern.js';
+import { StepBudget } from '../../../../node/toolbox/cheetah/pattern.js';
 import {
-  type FilterWorld,
   type OptionColumns,
-  parseFilter,
+  type OptionFilterContext,
+  parseOptionFilter,
 } from '../../../../node/toolbox/parameters/option-filters.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 
@@ -18,14 +18,14 @@ const rows = [
   ['mm', 'Mouse', 'mm10,mm9'],
   ['dm', 'A fly', 'dm6'],
 ];
-const world = (given: Partial<FilterWorld> = {}): FilterWorld => ({
+const world = (given: Partial<OptionFilterContext> = {}): OptionFilterContext => ({
   texts: () => undefined,
   metadata: () => undefined,
   table: () => undefined,
   ...given,
 });
-const filtered = (attributes: string, given: Partial<FilterWorld> = {}, table: string[][] = rows) =>
-  parseFilter(parseXml(`<filter ${attributes}/>`, 't.xml')).apply(table, columns, world(given));
+const filtered = (attributes: string, given: Partial<OptionFilterContext> = {}, table: string[][] = rows) =>
+  parseOptionFilter(parseXml(`<filter ${attributes}/>`, 't.xml')).apply(table, columns, world(given));
 const values = (...given: Parameters<typeof filtered>) => filtered(...given).map(([value]) => value);
 
 describe('filters of choices', () => {
@@ -41,7 +41,7 @@ describe('filters of choices', () => {
     const evil = [[`${'a'.repeat(60)}!`, 'x', 'y']];
     const filter = 'type="regexp" column="value" value="(\\w+,?)+$"';
     expect(() => filtered(filter, {}, evil)).toThrow('takes too many steps');
-    const effort = new Effort(10);
+    const effort = new StepBudget(10);
     const many = Array.from({ length: 8 }, () => ['a', 'A', '']);
     expect(filtered(filter, { effort }, many)).toHaveLength(8);
     expect(() => filtered(filter, { effort }, many)).toThrow('takes too many steps');
@@ -124,6 +124,6 @@ describe('filters of choices', () => {
     ['type="remove_value"', 'remove_value'],
     ['type="add_value" value="x" index="first"', 'index'],
   ])('%s is refused by name when the wrapper is read', (attributes, word) => {
-    expect(() => parseFilter(parseXml(`<filter ${attributes}/>`, 't.xml'))).toThrow(word);
+    expect(() => parseOptionFilter(parseXml(`<filter ${attributes}/>`, 't.xml'))).toThrow(word);
   });
 });

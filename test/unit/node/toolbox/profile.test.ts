@@ -5,11 +5,11 @@ import {
   OLDEST_PROFILE,
   PROFILE_CHANGES,
   type ProfileRules,
-  profileOf,
+  resolveProfileRules,
 } from '../../../../node/toolbox/wrapper/profile.js';
 
 const SPOT = { file: '/t.xml', line: 7 };
-const rules = (profile?: string, python?: string) => profileOf(profile, python, SPOT);
+const rules = (profile?: string, python?: string) => resolveProfileRules(profile, python, SPOT);
 
 describe('each change that a profile brings', () => {
   const cases: [since: string, before: string, name: keyof ProfileRules, old: unknown, now: unknown][] = [

@@ -3,19 +3,23 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { listText, listTools } from '../../../../node/commands/tool-admin/tool-list.js';
-import { describeShown, shownText } from '../../../../node/commands/tool-admin/tool-show.js';
+import { formatToolList, listTools } from '../../../../node/commands/tool-admin/tool-list.js';
+import { buildToolShowReport, formatToolShowReport } from '../../../../node/commands/tool-admin/tool-show.js';
 import { openToolbox } from '../../../../node/commands/tool-admin/toolbox-offline.js';
-import { environmentName } from '../../../../node/toolbox/requirements/conda.js';
-import { ImageNames, wantedImage, wantedText } from '../../../../node/toolbox/requirements/image-names.js';
-import { ProgramStock } from '../../../../node/toolbox/requirements/program-stock.js';
+import { getCondaEnvironmentName } from '../../../../node/toolbox/requirements/conda.js';
 import {
-  type ContainerChoice,
+  formatImageQuery,
+  getImageQueryForPackages,
+  ImageNames,
+} from '../../../../node/toolbox/requirements/image-names.js';
+import {
   condaPrefixes,
   type RequirementOptions,
   RequirementResolver,
+  type ToolContainerConfig,
 } from '../../../../node/toolbox/requirements/requirements.js';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -37,7 +41,7 @@ const naming = (image: string, ...specs: string[]) => ({
   requirements: [...packages(...specs), { name: image, version: undefined, type: 'docker' }],
 });
 const confine = 'sandbox' as const;
-const APPTAINER: ContainerChoice = {
+const APPTAINER: ToolContainerConfig = {
   engine: 'apptainer',
   folder: '/all',
   images: {},
@@ -45,7 +49,7 @@ const APPTAINER: ContainerChoice = {
   network: true,
   limits: true,
 };
-const PODMAN: ContainerChoice = { ...APPTAINER, engine: 'podman' };
+const PODMAN: ToolContainerConfig = { ...APPTAINER, engine: 'podman' };
 const BOTH = 'mulled-v2-fe8faa35dbf6dc65a0f7f5d4ea12e31a79f73e40';
 const VERSIONS = '4d0535c94ef45be8459f429561f0894c3fe0ebcf';
 
@@ -78,7 +82,7 @@ describe('the name of an image', () => {
     [['samtools=1.3.1', 'bwa'], `${BOTH}:b0c847e4fb89c343b04036e33b2daa19c4152cf5`],
     [['samtools', 'bwa'], BOTH],
   ])('of %j is the one that BioContainers gives it', (specs, name) => {
-    expect(wantedText(wantedImage(packages(...specs)))).toBe(name);
+    expect(formatImageQuery(getImageQueryForPackages(packages(...specs)))).toBe(name);
   });
 
   it('is that of the highest build of the very version, in any order of the list', () => {
@@ -93,7 +97,7 @@ describe('the name of an image', () => {
       'README',
     ];
     for (const held of [names(all), names(all.toReversed())]) {
-      const best = (spec: string) => held.best(wantedImage(packages(spec)));
+      const best = (spec: string) => held.best(getImageQueryForPackages(packages(spec)));
       expect(['a=1.3', 'a', 'a=1', 'b'].map(best)).toEqual(['a:1.3--r3.4_10', 'a:1.10--0', undefined, undefined]);
     }
   });
@@ -129,7 +133,7 @@ describe('the image of a tool', () => {
   });
 
   it('is one that podman has, and is fetched only where that is allowed and its build is known', () => {
-    const bwa = (container: ContainerChoice, has: Parameters<typeof resolver>[1]) =>
+    const bwa = (container: ToolContainerConfig, has: Parameters<typeof resolver>[1]) =>
       resolver({ container }, has).resolve(needs('bwa=0.7.13'));
     const all = { ...PODMAN, pull: 'all' as const };
     expect(bwa(all, { folder, engine: ['bwa:0.7.13--0'] }).container).toMatchObject({
@@ -173,7 +177,7 @@ describe('the conda environment of a tool', () => {
     );
 
   it('is named as Galaxy names it', () => {
-    expect(environmentName(packages('bedtools=2.30.0', 'samtools=1.9'))).toBe(MERGED);
+    expect(getCondaEnvironmentName(packages('bedtools=2.30.0', 'samtools=1.9'))).toBe(MERGED);
     expect(used(['__bwa@_uv_', '__bwa@1'], 'BWA=1')).toEqual(['__bwa@1']);
     expect(used(['__BWA@1'], 'BWA=1')).toEqual(['__BWA@1']);
     expect(used(['__bwa@_uv_', '__bwa@2'], 'bwa=1')).toEqual(['__bwa@_uv_']);
@@ -212,7 +216,7 @@ describe('a folder of images', () => {
       },
     };
     const options = { path: bin, environment: null, container: APPTAINER };
-    const stock = new ProgramStock({ clock, log: silentLogger, disk }, options);
+    const stock = new SoftwareInventory({ clock, log: silentLogger, disk }, options);
     const one = new RequirementResolver({ clock, stock }, options);
     return { clock, seen, stock, has: (spec: string) => one.lacks(needs(spec)) === undefined };
   }
@@ -222,7 +226,7 @@ describe('a folder of images', () => {
     const { clock, seen, stock, has } = open(listed);
     const starting = stock.start();
     let turns = 0;
-    for (; stock.inFolder === undefined; turns += 1) await nextTurn();
+    for (; stock.inFolder === undefined; turns += 1) await yieldToEventLoop();
     await starting;
     expect(turns).toBeGreaterThan(40);
     for (let at = 0; at < 3000; at += 1) expect(has(`p${at}=9`)).toBe(true);
@@ -231,7 +235,7 @@ describe('a folder of images', () => {
     listed.splice(0, Infinity, 'new:1--0');
     seen.mtimeMs = 2;
     clock.advance(5000);
-    while (!has('new=1')) await nextTurn();
+    while (!has('new=1')) await yieldToEventLoop();
     expect([seen.reads, has('p0=9')]).toEqual([2, false]);
     await stock.stop();
     expect(clock.timersLeft).toBe(0);
@@ -267,7 +271,7 @@ describe('a folder of images', () => {
     clock.advance(60_000);
     await starting;
     clock.advance(5000);
-    await nextTurn();
+    await yieldToEventLoop();
     await stock.stop();
     expect([seen.stats, stock.problems]).toEqual([1, ['/all cannot be listed (no answer within 60000 ms).']]);
   });
@@ -292,8 +296,8 @@ it('tool list and tool show say where programs come from, and where they were lo
   };
   const offline = await openToolbox(options, bin, silentLogger);
   const shown = (id: string) =>
-    [describeShown(offline, id, undefined)].flatMap((one) => (one ? shownText(one) : [])).join('\n');
-  expect(listText(listTools(offline)).join('\n')).toContain('there [configured; by conda]');
+    [buildToolShowReport(offline, id, undefined)].flatMap((one) => (one ? formatToolShowReport(one) : [])).join('\n');
+  expect(formatToolList(listTools(offline)).join('\n')).toContain('there [configured; by conda]');
   expect(shown('there')).toContain(`in the conda environment ${conda}/envs/__galaxy-test-there@1`);
   expect(shown('absent')).toContain(`${conda}/envs has no environment __galaxy-test-absent@1.`);
   expect(shown('absent')).toContain(`${container.folder} cannot be listed (ENOENT`);

@@ -3,9 +3,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createDataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
-import { LINE_ENTRIES_MAX, type ReferenceDisk, systemDisk } from '../../../../node/toolbox/data-tables/line-files.js';
+import {
+  type ReferenceDisk,
+  systemReferenceDisk,
+  TABLE_ROW_FILES_MAX,
+} from '../../../../node/toolbox/data-tables/line-files.js';
 import { ReferenceData } from '../../../../node/toolbox/data-tables/reference-data.js';
-import { isProvisional, UNLISTED_DIGEST } from '../../../../protocol/account/needs.js';
+import { hasProvisionalDigest, OVERSIZED_TREE_DIGEST_PREFIX } from '../../../../protocol/account/needs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
@@ -29,7 +33,7 @@ async function nodeWith(path: string, files: Record<string, string>, table = 'bw
       {
         tables: createDataTables({ folder }),
         store,
-        disk: { ...systemDisk, ...disk },
+        disk: { ...systemReferenceDisk, ...disk },
         clock: systemClock,
         log: silentLogger,
       },
@@ -74,7 +78,7 @@ it('a restart reads only the files that have changed, and a circular link is not
   symlinkSync('.', join(folder, 'db/loop'));
   await digest();
   write('db/b', 'BB');
-  const hash = vi.fn(systemDisk.hash);
+  const hash = vi.fn(systemReferenceDisk.hash);
   await start({ hash }).digestOf(line);
   expect(hash.mock.calls.map(([file]) => file)).toEqual([join(folder, 'db/b')]);
 });
@@ -85,12 +89,17 @@ it('a 30 GB index is accepted before it is hashed, and matches only at its own n
   const hashed = new Promise<string>((resolve) => {
     finish = resolve;
   });
-  const stat = (path: string) => systemDisk.stat(path).then((stats) => stats && Object.assign(stats, { size: 30e9 }));
+  const stat = (path: string) =>
+    systemReferenceDisk.stat(path).then((stats) => stats && Object.assign(stats, { size: 30e9 }));
   const disk = { stat, hash: () => hashed };
   const [own, other] = [start(disk), start(disk, 'another node')];
   const [pinned = line] = await own.pin([line]);
   await other.verify(line);
-  expect([isProvisional(pinned), own.stateOf(pinned), other.stateOf(pinned)]).toEqual([true, 'present', 'different']);
+  expect([hasProvisionalDigest(pinned), own.stateOf(pinned), other.stateOf(pinned)]).toEqual([
+    true,
+    'present',
+    'different',
+  ]);
   finish('hash');
   const complete = await own.complete(pinned, new AbortController().signal);
   await other.verify(line);
@@ -99,9 +108,9 @@ it('a 30 GB index is accepted before it is hashed, and matches only at its own n
 
 it('a tree that is too large to list is identified by its place', async () => {
   const { start, line } = await nodeWith('db', { 'db/a': 'A' });
-  const references = start({ list: async () => new Array(LINE_ENTRIES_MAX).fill('a') });
+  const references = start({ list: async () => new Array(TABLE_ROW_FILES_MAX).fill('a') });
   const [pinned = line] = await references.pin([line]);
-  expect(pinned).toMatchObject({ digest: expect.stringContaining(UNLISTED_DIGEST) });
+  expect(pinned).toMatchObject({ digest: expect.stringContaining(OVERSIZED_TREE_DIGEST_PREFIX) });
   expect(references.stateOf(pinned)).toBe('present');
 });
 

@@ -1,6 +1,10 @@
 /** No request can hold the node: what checking its values and planning its jobs takes is counted, and so are the values. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { givenOf, inside, repeatsIn } from '../../../../node/toolbox/parameters/parameters.js';
+import {
+  getSubmittedGroup,
+  getSubmittedRepeats,
+  indexSubmittedInputs,
+} from '../../../../node/toolbox/parameters/parameters.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
@@ -120,12 +124,16 @@ describe('the values of one request', () => {
         return Reflect.ownKeys(target);
       },
     });
-    const given = givenOf(counted);
-    expect(repeatsIn(given, 'queries')).toHaveLength(500);
-    for (const instance of repeatsIn(given, 'queries') ?? []) expect(repeatsIn(instance, 'inner')).toBeUndefined();
+    const given = indexSubmittedInputs(counted);
+    expect(getSubmittedRepeats(given, 'queries')).toHaveLength(500);
+    for (const instance of getSubmittedRepeats(given, 'queries') ?? [])
+      expect(getSubmittedRepeats(instance, 'inner')).toBeUndefined();
     expect(looked).toBe(1);
     expect(
-      repeatsIn(inside(givenOf({ 's|r_0|a|b': 1, 's|r_1|a': 1, 's|r_3|a': 1 }), 's', undefined), 'r'),
+      getSubmittedRepeats(
+        getSubmittedGroup(indexSubmittedInputs({ 's|r_0|a|b': 1, 's|r_1|a': 1, 's|r_3|a': 1 }), 's', undefined),
+        'r',
+      ),
     ).toHaveLength(2);
   });
 });

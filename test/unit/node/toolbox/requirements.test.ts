@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { engineEnvironment } from '../../../../node/toolbox/requirements/requirement-engine.js';
-import { shownWithLack } from '../../../../node/toolbox/requirements/requirement-shown.js';
+import { addMissingSoftwareNotice } from '../../../../node/toolbox/requirements/requirement-notice.js';
 import {
-  type ContainerChoice,
+  buildPackageSetupScript,
   type RequirementOptions,
   RequirementResolver,
-  setUpText,
+  type ToolContainerConfig,
 } from '../../../../node/toolbox/requirements/requirements.js';
 
 let bin: string;
@@ -35,7 +35,13 @@ function resolver(options: Partial<RequirementOptions> = {}): RequirementResolve
   );
 }
 
-const PODMAN: ContainerChoice = { engine: 'podman', images: {}, readable: ['/srv/ref'], network: true, limits: true };
+const PODMAN: ToolContainerConfig = {
+  engine: 'podman',
+  images: {},
+  readable: ['/srv/ref'],
+  network: true,
+  limits: true,
+};
 const needs = (...names: string[]) => ({
   id: 'a_tool',
   requirements: names.map((name) => ({ name, version: '1.2', type: 'package' })),
@@ -162,13 +168,13 @@ describe('a tool that cannot run', () => {
 
   it('is shown as such in lists, and in the form with its help', () => {
     const lack = 'a<b is not installed';
-    expect(shownWithLack({ description: 'sorts' }, undefined)).toEqual({ description: 'sorts' });
+    expect(addMissingSoftwareNotice({ description: 'sorts' }, undefined)).toEqual({ description: 'sorts' });
     const apart = { panel_section_id: 'not_installed', panel_section_name: 'Not installed on this node' };
-    expect(shownWithLack({ description: 'sorts', panel_section_id: 'text' }, lack)).toEqual({
+    expect(addMissingSoftwareNotice({ description: 'sorts', panel_section_id: 'text' }, lack)).toEqual({
       ...apart,
       description: 'sorts (cannot run here: a<b is not installed)',
     });
-    expect(shownWithLack({ description: '', message: '', help: '<p>x</p>' }, lack)).toEqual({
+    expect(addMissingSoftwareNotice({ description: '', message: '', help: '<p>x</p>' }, lack)).toEqual({
       ...apart,
       description: '(cannot run here: a<b is not installed)',
       message: 'This tool cannot run on this node: a<b is not installed.',
@@ -205,10 +211,10 @@ describe('a tool that must run confined', () => {
 describe('the set-up text', () => {
   it('quotes what wrappers say, and leaves out the version where there is none', () => {
     const check = '[ "$?" -eq 0 ] || return 1\n';
-    expect(setUpText('module load {name}/{version}', [{ name: 'a;id', version: undefined }])).toBe(
+    expect(buildPackageSetupScript('module load {name}/{version}', [{ name: 'a;id', version: undefined }])).toBe(
       `module load 'a;id'\n${check}`,
     );
-    expect(setUpText('use {name}', [{ name: "it's", version: '1' }])).toBe(`use 'it'\\''s'\n${check}`);
+    expect(buildPackageSetupScript('use {name}', [{ name: "it's", version: '1' }])).toBe(`use 'it'\\''s'\n${check}`);
   });
 });
 

@@ -4,8 +4,8 @@ import { join, relative } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
-import { SourceLibrary } from '../../../../node/toolbox/wrapper/sources.js';
-import { programFiles, VerdictCache } from '../../../../node/toolbox/wrapper/verdict-cache.js';
+import { listToolboxCodeFiles, WrapperLoadCache } from '../../../../node/toolbox/wrapper/load-cache.js';
+import { SourceFileCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
@@ -80,7 +80,7 @@ describe('what a start finds out, the next one knows', () => {
 describe('the cache is of exactly this program', () => {
   it('which is all code that decides what a wrapper may say, wherever in the toolbox it is', async () => {
     const folder = join(import.meta.dirname, '../../../../node/toolbox');
-    const files = new Set((await programFiles()).map((path) => relative(folder, path)));
+    const files = new Set((await listToolboxCodeFiles()).map((path) => relative(folder, path)));
     for (const one of ['cheetah/parser', 'parameters/parameter-xml', 'outputs/output-xml', 'wrapper/macros']) {
       expect(files).toContain(`${one}.ts`);
     }
@@ -186,9 +186,9 @@ describe('a cache that is odd is thrown away and made again', () => {
   it('that is not there yet begins with its seed, and with nothing where another program made that', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
-    const library = new SourceLibrary();
+    const library = new SourceFileCache();
     const find = async () => {
-      const seeded = await VerdictCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
+      const seeded = await WrapperLoadCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
       return seeded.find(await library.read(file('a.xml')), join(folder.path, 'tools'), library);
     };
     expect((await find())?.verdict).toMatchObject({ head: { id: 'a' } });

@@ -2,9 +2,9 @@ import { DOMParser, type Node as DomNode, type Element } from '@xmldom/xmldom';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
+  elementText,
   isElement,
   parseXml,
-  textOf,
   WRAPPER_BYTES_MAX,
   type XmlElement,
 } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
@@ -33,7 +33,7 @@ describe('what XML says', () => {
     expect(root).toMatchObject({ name: 'tool', line: 3, column: 1, attributes: { id: 'a', name: 'x&\tA<' } });
     const [help] = root.children.filter(isElement);
     expect(help).toMatchObject({ name: 'help', line: 4, column: 3, attributes: { format: 'a  b' } });
-    expect(textOf(help)).toBe('<b> & >');
+    expect(elementText(help)).toBe('<b> & >');
   });
 
   it('a bare DOCTYPE and processing instructions say nothing', () => {
@@ -43,7 +43,7 @@ describe('what XML says', () => {
   it('blanks between elements are dropped, blanks alone in an element are kept', () => {
     const root = parse('<a>\n <b> </b>\n <c/>\n</a>');
     expect(root.children.map((child) => isElement(child) && child.name)).toEqual(['b', 'c']);
-    expect(textOf(root.children[0] as XmlElement)).toBe(' ');
+    expect(elementText(root.children[0] as XmlElement)).toBe(' ');
   });
 
   it('names may hold letters of any alphabet', () => {
@@ -140,7 +140,7 @@ describe('what is no XML, or wants too much, is refused with its place', () => {
     expect(parse(`<a>${'<b c="d"/>'.repeat(150_000)}</a>`).children).toHaveLength(150_000);
     expect(refusal(`<a>${'<!- '.repeat(500_000)}</a>`)).toContain('unknown markup');
     expect(refusal(`<a b="${'&'.repeat(1_000_000)}"/>`)).toContain('an & stands alone');
-    expect(textOf(parse(`<a>${'&amp;'.repeat(500_000)}</a>`))).toHaveLength(500_000);
+    expect(elementText(parse(`<a>${'&amp;'.repeat(500_000)}</a>`))).toHaveLength(500_000);
     expect(refusal(`<a>${' '.repeat(3_000_000)}`)).toContain('never closed');
   });
 });
@@ -169,7 +169,7 @@ describe('as @xmldom/xmldom reads it', () => {
 
   /** Texts joined, blanks between elements left out: what both can agree on. */
   const shape = (given: XmlElement): unknown => {
-    const own = textOf(given);
+    const own = elementText(given);
     return [
       given.name,
       { ...given.attributes },

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { clientPage, embedJson } from '../../../../node/web/pages.js';
+import { embedJson, renderClientPage } from '../../../../node/web/pages.js';
 import { type Door, openDoor } from '../../../fixtures/node/api/auth/door.js';
 import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
 
@@ -66,7 +66,7 @@ describe('the client’s page', () => {
   });
 
   it('loads further scripts before Galaxy’s', () => {
-    const html = clientPage({ title: 'x', options: {}, scripts: ['/static/node/follow.js'] });
+    const html = renderClientPage({ title: 'x', options: {}, scripts: ['/static/node/follow.js'] });
     expect(html.indexOf('follow.js')).toBeGreaterThan(0);
     expect(html.indexOf('follow.js')).toBeLessThan(html.indexOf('libs.bundled.js'));
   });

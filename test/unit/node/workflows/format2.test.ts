@@ -1,7 +1,7 @@
 /** Format 2: read as people write it, with names for numbers; written so that it is read as the same workflow again. */
 import { expect, it } from 'vitest';
-import { format2Text, toFormat2 } from '../../../../node/workflows/format2-write.js';
-import { writeGa } from '../../../../node/workflows/ga.js';
+import { toFormat2, toFormat2Yaml } from '../../../../node/workflows/format2-write.js';
+import { serializeGaWorkflow } from '../../../../node/workflows/ga.js';
 import { readWorkflow } from '../../../../node/workflows/read.js';
 
 const TEXT = `
@@ -95,10 +95,10 @@ it('reads names as places, links as connections, and what is done with outputs',
 it('writes what it reads again as the same', () => {
   const text = TEXT.replace("'0/out_file1'", 'sorted/out_file1').replace("id: '0'", 'id: sorted');
   const once = readWorkflow(text);
-  const again = readWorkflow(format2Text(once));
+  const again = readWorkflow(toFormat2Yaml(once));
   const plain = (value: unknown) => JSON.parse(JSON.stringify(value).replace(/"uuid":"[^"]*"/g, '"uuid":""'));
-  expect(plain(writeGa(again))).toEqual(plain(writeGa(once)));
-  expect(readWorkflow({ yaml_content: format2Text(once) })).toEqual(again);
+  expect(plain(serializeGaWorkflow(again))).toEqual(plain(serializeGaWorkflow(once)));
+  expect(readWorkflow({ yaml_content: toFormat2Yaml(once) })).toEqual(again);
   expect(toFormat2(once)).toMatchObject({
     class: 'GalaxyWorkflow',
     steps: { part: { in: { input: { source: 'joined/out_file1' } } } },
@@ -133,5 +133,5 @@ it('leaves the rules of a step as they are', () => {
   };
   const step = { id: 0, type: 'tool', tool_id: '__APPLY_RULES__', tool_state: JSON.stringify({ rules }) };
   const once = readWorkflow({ name: 'Ruled', steps: { 0: step } });
-  expect(readWorkflow(format2Text(once)).steps[0]?.state).toEqual({ rules });
+  expect(readWorkflow(toFormat2Yaml(once)).steps[0]?.state).toEqual({ rules });
 });

@@ -1,7 +1,7 @@
 /** Galaxy's file of a workflow: files of all ages are read, written again without loss, and refused by the step's name. */
 import { expect, it } from 'vitest';
-import { STEPS_MAX } from '../../../../node/workflows/check.js';
-import { readGa, writeGa } from '../../../../node/workflows/ga.js';
+import { WORKFLOW_STEPS_MAX } from '../../../../node/workflows/check.js';
+import { parseGaWorkflow, serializeGaWorkflow } from '../../../../node/workflows/ga.js';
 
 const CONNECTED = { __class__: 'ConnectedValue' };
 
@@ -93,8 +93,8 @@ const PRESENT = {
 };
 
 it('gives a file of today back as it came, also nested in another', () => {
-  expect(writeGa(readGa(PRESENT))).toEqual(PRESENT);
-  const outer = readGa({
+  expect(serializeGaWorkflow(parseGaWorkflow(PRESENT))).toEqual(PRESENT);
+  const outer = parseGaWorkflow({
     name: 'Outer',
     steps: [
       input(0),
@@ -108,9 +108,9 @@ it('gives a file of today back as it came, also nested in another', () => {
     ],
   });
   expect(outer.steps[1]?.connections).toEqual([{ input: 'One', from: { step: 0, output: 'output' }, inner: 0 }]);
-  const written = writeGa(outer);
+  const written = serializeGaWorkflow(outer);
   expect(written).toMatchObject({ steps: { '1': { subworkflow: PRESENT } } });
-  expect(writeGa(readGa(written))).toEqual(written);
+  expect(serializeGaWorkflow(parseGaWorkflow(written))).toEqual(written);
 });
 
 it('reads what old Galaxies wrote: state within state, inputs named there, outputs by name, no UUIDs', () => {
@@ -123,7 +123,7 @@ it('reads what old Galaxies wrote: state within state, inputs named there, outpu
     choice: JSON.stringify({ __current_case__: 1, kind: { __class__: 'UnvalidatedValue', value: 'b' } }),
     nothing: 'null',
   };
-  const { steps, ...old } = readGa({
+  const { steps, ...old } = parseGaWorkflow({
     name: 'Old',
     steps: {
       '0': { id: 0, type: 'data_input', tool_state: '{"name": "My reads"}', input_connections: {} },
@@ -147,7 +147,7 @@ it('reads what old Galaxies wrote: state within state, inputs named there, outpu
 });
 
 it('puts steps after those that they take something from, and keeps connections and frames with them', () => {
-  const { steps, comments } = readGa({
+  const { steps, comments } = parseGaWorkflow({
     ...workflow(
       tool(7, undefined, { input_connections: { input1: { id: 3, output_name: 'output' } } }),
       input(3),
@@ -186,17 +186,17 @@ it.each<[string, unknown, RegExp]>([
     /\("reads 3000"\) is one too many/,
   ],
 ])('refuses %s', (_, given, words) => {
-  expect(() => readGa(given)).toThrow(words);
+  expect(() => parseGaWorkflow(given)).toThrow(words);
 });
 
 it('takes as many steps in a row as are possible, and refuses a hundred workflows within each other', () => {
-  const row = workflow(input(0), ...Array.from({ length: STEPS_MAX - 1 }, (_, n) => tool(n + 1, n)));
-  expect(readGa({ ...row, steps: Object.values(row.steps).reverse() }).steps[STEPS_MAX - 1]?.label).toBe(
-    `cat ${STEPS_MAX - 1}`,
-  );
+  const row = workflow(input(0), ...Array.from({ length: WORKFLOW_STEPS_MAX - 1 }, (_, n) => tool(n + 1, n)));
+  expect(
+    parseGaWorkflow({ ...row, steps: Object.values(row.steps).reverse() }).steps[WORKFLOW_STEPS_MAX - 1]?.label,
+  ).toBe(`cat ${WORKFLOW_STEPS_MAX - 1}`);
   let nested: object = workflow(input(0));
   for (let depth = 0; depth < 100; depth += 1) {
     nested = workflow({ id: 0, type: 'subworkflow', label: `level ${depth}`, subworkflow: nested });
   }
-  expect(() => readGa(nested)).toThrow(/step 1 \("level 79"\) is nested deeper than 20 workflows/);
+  expect(() => parseGaWorkflow(nested)).toThrow(/step 1 \("level 79"\) is nested deeper than 20 workflows/);
 });

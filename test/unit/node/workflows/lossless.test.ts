@@ -1,8 +1,8 @@
 /** Reading and writing a workflow keeps everything that affects a run, or refuses the file. */
 import { describe, expect, it } from 'vitest';
 import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
-import { format2Text } from '../../../../node/workflows/format2-write.js';
-import { writeGa } from '../../../../node/workflows/ga.js';
+import { toFormat2Yaml } from '../../../../node/workflows/format2-write.js';
+import { serializeGaWorkflow } from '../../../../node/workflows/ga.js';
 import { readWorkflow } from '../../../../node/workflows/read.js';
 
 const FILE = { class: 'File', location: 'base64://YQo=' };
@@ -10,8 +10,8 @@ const format2 = (fields: object) => ({ class: 'GalaxyWorkflow', ...fields });
 
 describe.each<[string, (given: unknown) => WorkflowDefinition]>([
   ['as read', (given) => readWorkflow(given)],
-  ['after a .ga export', (given) => readWorkflow(writeGa(readWorkflow(given)))],
-  ['after a Format 2 export', (given) => readWorkflow(format2Text(readWorkflow(given)))],
+  ['after a .ga export', (given) => readWorkflow(serializeGaWorkflow(readWorkflow(given)))],
+  ['after a Format 2 export', (given) => readWorkflow(toFormat2Yaml(readWorkflow(given)))],
 ])('%s', (_, read) => {
   it('keeps lists, ranges and default files of inputs', () => {
     const inputs = {
@@ -25,7 +25,7 @@ describe.each<[string, (given: unknown) => WorkflowDefinition]>([
       { state: { validators: [{ type: 'in_range', min: 1, max: null }] } },
       { state: { default: FILE } },
     ]);
-    expect(writeGa(definition)).toMatchObject({
+    expect(serializeGaWorkflow(definition)).toMatchObject({
       report: { title: 'Results' },
       steps: { 2: { in: { input: { default: FILE } } } },
     });

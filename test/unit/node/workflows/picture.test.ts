@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { pictureOf } from '../../../../node/workflows/picture.js';
+import { renderWorkflowSvg } from '../../../../node/workflows/picture.js';
 import { connections, step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
 
 it('draws a box for each step and a line for each connection, and texts stay text', () => {
@@ -8,7 +8,7 @@ it('draws a box for each step and a line for each connection, and texts stay tex
     toolStep('cat1', { input1: [0, 'output'] }, { position: { left: 300, top: 'no number' } }),
     step('pause', { connections: connections({ input: [1, 'out_file1'] }) }),
   );
-  const picture = pictureOf(drawn, ({ tool }) => tool?.id ?? 'a step with a name that is far too long');
+  const picture = renderWorkflowSvg(drawn, ({ tool }) => tool?.id ?? 'a step with a name that is far too long');
   expect(picture.match(/<rect/g)).toHaveLength(3);
   expect(picture.match(/<path/g)).toHaveLength(2);
   expect(picture).toContain('>1: reads &amp; &lt;b&gt;</text>');

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
-import { toolOfStep } from '../../../../node/workflows/step-model.js';
-import { definitionOf, draftsOfVersion } from '../../../../node/workflows/versions.js';
+import { resolveStepTool } from '../../../../node/workflows/step-model.js';
+import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../../../node/workflows/versions.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import { collectionTools, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
@@ -20,15 +20,15 @@ const intersect = (state: JsonObject = {}, input = 'inputA') =>
   workflow(step('data_input'), toolStep(INTERSECT, { [input]: [0, 'output'] }, { state, uuid: 'intersect' }));
 
 function stored(by: '0.2.0' | 'this version', definition: WorkflowDefinition, previous?: WorkflowDefinition) {
-  const drafts = draftsOfVersion({ id: 'v', workflow: 'w', createdAt: 1 }, definition, previous);
+  const drafts = buildWorkflowVersionDrafts({ id: 'v', workflow: 'w', createdAt: 1 }, definition, previous);
   const revised = drafts.pop()?.payload ?? {};
   if (by === '0.2.0') delete revised.standIns;
   const record = { ...revised, definition: drafts.map(({ payload }) => payload.definition) };
-  return definitionOf({ get: () => record } as unknown as AccountView, 'v');
+  return loadWorkflowDefinition({ get: () => record } as unknown as AccountView, 'v');
 }
 
 const toolIn = ({ steps }: WorkflowDefinition) =>
-  toolOfStep(steps[1] ?? {}, { toolbox, ownTool: () => undefined }).tool?.id;
+  resolveStepTool(steps[1] ?? {}, { toolbox, ownTool: () => undefined }).tool?.id;
 
 it("answers a Tool Shed id with an administrator's wrapper, but never with a bundled tool", () => {
   expect(toolbox.tool('shed.example.org/repos/ada/double/double/1')?.id).toBe('double');

@@ -4,13 +4,13 @@
  */
 import fc from 'fast-check';
 import {
-  type Content,
+  type DatasetContent,
   ENTRY_VERSION,
   type EntryPayload,
   type EntryType,
 } from '../../../../protocol/account/entries.js';
-import type { Entry, JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
-import { hybridTime } from '../../../../protocol/log/hybrid-clock.js';
+import type { AccountLogEntry, JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
+import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
 
 export const ACCOUNT = '00000000000000a1';
 
@@ -50,7 +50,7 @@ const savedRight = {
   purged: optional(fc.constant(true as const)),
 };
 
-const content: fc.Arbitrary<Content> = fc.record({
+const content: fc.Arbitrary<DatasetContent> = fc.record({
   state: fc.constantFrom('ok', 'empty', 'error', 'failed_metadata', 'discarded'),
   extension: name,
   files,
@@ -427,7 +427,7 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
   }),
 };
 
-export type FreeEntry = Pick<Entry, 'type' | 'version' | 'payload'>;
+export type FreeEntry = Pick<AccountLogEntry, 'type' | 'version' | 'payload'>;
 
 /** Type and payload, as it reads after a journey as JSON. */
 export const freeEntry: fc.Arbitrary<FreeEntry> = fc.oneof(
@@ -444,7 +444,7 @@ export const freeEntry: fc.Arbitrary<FreeEntry> = fc.oneof(
 const WRITERS = ['1111111111111111', '2222222222222222', '3333333333333333'];
 
 /** Entries of a few segments of one account: in each, seqs without gaps and times that rise; between them, times meet. */
-export const segments: fc.Arbitrary<Entry[][]> = fc
+export const segments: fc.Arbitrary<AccountLogEntry[][]> = fc
   .array(fc.array(fc.record({ step: fc.integer({ min: 1, max: 3 }), entry: freeEntry }), { maxLength: 12 }), {
     minLength: 1,
     maxLength: WRITERS.length,
@@ -455,7 +455,14 @@ export const segments: fc.Arbitrary<Entry[][]> = fc
       return list.map(({ step, entry }, position) => {
         counter += step;
         const writer = WRITERS[index] as string;
-        return { account: ACCOUNT, epoch: index, writer, seq: position + 1, time: hybridTime(1000, counter), ...entry };
+        return {
+          account: ACCOUNT,
+          epoch: index,
+          writer,
+          seq: position + 1,
+          time: formatHybridTime(1000, counter),
+          ...entry,
+        };
       });
     }),
   );

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type EntryType, entrySchemas, patchesOf } from '../../../../protocol/account/entries.js';
-import type { Entry, JsonObject } from '../../../../protocol/account/entry.js';
+import { type EntryType, entrySchemas, entryToPatches } from '../../../../protocol/account/entries.js';
+import type { AccountLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import type { StoredRecord } from '../../../../protocol/account/patch.js';
-import { contentOf } from '../../../../protocol/account/records.js';
-import { fold } from '../../../../protocol/log/fold.js';
-import { hybridTime } from '../../../../protocol/log/hybrid-clock.js';
-import { canonicalView, FoldedView } from '../../../../protocol/log/view.js';
+import { getDatasetContent } from '../../../../protocol/account/records.js';
+import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
+import { reduceEntries } from '../../../../protocol/log/reduce.js';
+import { MaterialisedAccountView, viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { ACCOUNT, payloads, segments } from './arbitraries.js';
 
 const runs = { numRuns: 300 };
@@ -14,14 +14,14 @@ const runs = { numRuns: 300 };
 /** Everything folding gives: the records with their stamps, and the view of them. */
 function result(records: Map<string, StoredRecord>): unknown {
   const sorted = [...records].sort(([a], [b]) => (a < b ? -1 : 1));
-  return { records: sorted, view: canonicalView(new FoldedView(ACCOUNT, records.values())) };
+  return { records: sorted, view: viewToCanonicalJson(new MaterialisedAccountView(ACCOUNT, records.values())) };
 }
 
 const shuffled = <T>(list: readonly T[]) =>
   list.length === 0 ? fc.constant<T[]>([]) : fc.shuffledSubarray([...list], { minLength: list.length });
 
 /** The same entries in another order, some of them more than once. */
-function disordered(entries: Entry[]): fc.Arbitrary<Entry[]> {
+function disordered(entries: AccountLogEntry[]): fc.Arbitrary<AccountLogEntry[]> {
   return fc.tuple(shuffled(entries), fc.subarray(entries)).chain(([all, again]) => shuffled([...all, ...again]));
 }
 
@@ -30,7 +30,7 @@ describe('folding entries', () => {
     fc.assert(
       fc.property(payloads[type] as fc.Arbitrary<object>, (payload) => {
         expect(entrySchemas[type].safeParse(JSON.parse(JSON.stringify(payload))).error).toBeUndefined();
-        expect(patchesOf(type, payload as JsonObject)).not.toEqual([]);
+        expect(entryToPatches(type, payload as JsonObject)).not.toEqual([]);
       }),
       { numRuns: 30 },
     );
@@ -44,7 +44,7 @@ describe('folding entries', () => {
           return fc.tuple(fc.constant(entries), disordered(entries));
         }),
         ([entries, other]) => {
-          expect(result(fold(other))).toEqual(result(fold(entries)));
+          expect(result(reduceEntries(other))).toEqual(result(reduceEntries(entries)));
         },
       ),
       runs,
@@ -57,16 +57,16 @@ describe('folding entries', () => {
         segments.chain((lists) => fc.tuple(fc.constant(lists), fc.array(fc.nat(2), { maxLength: 40 }), fc.nat(36))),
         ([lists, choices, cut]) => {
           const queues = lists.map((list) => [...list]);
-          const interleaved: Entry[] = [];
+          const interleaved: AccountLogEntry[] = [];
           for (const choice of choices) {
             const next = queues[choice % queues.length]?.shift();
             if (next) interleaved.push(next);
           }
           interleaved.push(...queues.flat());
-          const prefix = fold(interleaved.slice(0, cut));
+          const prefix = reduceEntries(interleaved.slice(0, cut));
           // A journey through the disk in between.
           const stored = new Map(JSON.parse(JSON.stringify([...prefix])) as [string, StoredRecord][]);
-          expect(result(fold(interleaved.slice(cut), stored))).toEqual(result(fold(lists.flat())));
+          expect(result(reduceEntries(interleaved.slice(cut), stored))).toEqual(result(reduceEntries(lists.flat())));
         },
       ),
       runs,
@@ -77,17 +77,20 @@ describe('folding entries', () => {
     fc.assert(
       fc.property(segments, (lists) => {
         const entries = lists.flat();
-        const view = new FoldedView(ACCOUNT);
+        const view = new MaterialisedAccountView(ACCOUNT);
         let applied = 0;
         for (const entry of entries) {
           applied++;
-          for (const patch of patchesOf(entry.type, entry.payload)) {
+          for (const patch of entryToPatches(entry.type, entry.payload)) {
             view.apply(patch, entry.time + entry.writer, applied);
           }
         }
-        const whole = new FoldedView(ACCOUNT, fold(entries).values());
-        expect(canonicalView(view)).toBe(canonicalView(whole));
-        const reloaded = new FoldedView(ACCOUNT, JSON.parse(JSON.stringify([...view.stored()])) as StoredRecord[]);
+        const whole = new MaterialisedAccountView(ACCOUNT, reduceEntries(entries).values());
+        expect(viewToCanonicalJson(view)).toBe(viewToCanonicalJson(whole));
+        const reloaded = new MaterialisedAccountView(
+          ACCOUNT,
+          JSON.parse(JSON.stringify([...view.stored()])) as StoredRecord[],
+        );
         expect(reloaded.size).toBe(view.size);
         const left = new Set<unknown>();
         for (const { type, payload } of entries) {
@@ -126,17 +129,18 @@ const NO_BYTES = 'The uploaded bytes';
 
 describe('single rules', () => {
   let time = 0;
-  const entry = (type: EntryType, payload: JsonObject, at = ++time, writer = '1'.repeat(16)): Entry => ({
+  const entry = (type: EntryType, payload: JsonObject, at = ++time, writer = '1'.repeat(16)): AccountLogEntry => ({
     account: ACCOUNT,
     epoch: 1,
     writer,
     seq: 1,
-    time: hybridTime(at, 0),
+    time: formatHybridTime(at, 0),
     type,
     version: 1,
     payload,
   });
-  const viewOf = (...entries: Entry[]) => new FoldedView(ACCOUNT, fold(entries).values());
+  const viewOf = (...entries: AccountLogEntry[]) =>
+    new MaterialisedAccountView(ACCOUNT, reduceEntries(entries).values());
   const id = (n: number) => n.toString(16).padStart(16, '0');
   const history = entry('history.created', { id: id(1), name: 'first', createdAt: 1 }, 1);
   const submitted = entry(
@@ -219,7 +223,8 @@ describe('single rules', () => {
       1,
     );
     const set = (preferences: JsonObject, at: number) => entry('account.updated', { id: ACCOUNT, preferences }, at);
-    const preferences = (...entries: Entry[]) => viewOf(created, ...entries).get('account', ACCOUNT)?.preferences;
+    const preferences = (...entries: AccountLogEntry[]) =>
+      viewOf(created, ...entries).get('account', ACCOUNT)?.preferences;
     expect(preferences()).toEqual({});
     expect(preferences(set({ a: 1, b: 1 }, 2), set({ a: null, c: 3 }, 3))).toEqual({ b: 1, c: 3 });
     expect(preferences(set({ a: null }, 3), set({ a: 1 }, 2))).toEqual({});
@@ -233,10 +238,10 @@ describe('single rules', () => {
   });
 
   it('takes the outcome of the highest epoch, then attempt, then the one that was shown first', () => {
-    const sizes = (...outcomes: Entry[]) => {
+    const sizes = (...outcomes: AccountLogEntry[]) => {
       const view = viewOf(history, submitted, output, ...outcomes);
       const dataset = view.get('dataset', id(2));
-      return dataset && contentOf(view, dataset)?.size;
+      return dataset && getDatasetContent(view, dataset)?.size;
     };
     expect(sizes()).toBeUndefined();
     expect(sizes(outcome(1, 9, 10, 5), outcome(2, 1, 20, 4))).toBe(20);
@@ -257,7 +262,7 @@ describe('single rules', () => {
       const made = outcome(3, 1, 0, 4);
       return { ...made, payload: { ...made.payload, state: 'error', exitCode: null, startedAt: null, ...more } };
     };
-    const shown = (...outcomes: Entry[]) => viewOf(submitted, ...outcomes).get('job', id(9))?.outcome?.state;
+    const shown = (...outcomes: AccountLogEntry[]) => viewOf(submitted, ...outcomes).get('job', id(9))?.outcome?.state;
     expect(shown(without(said))).toBe('error');
     // A node that is in no network writes in epoch 0.
     for (const epoch of [0, 1]) {
@@ -287,10 +292,10 @@ describe('single rules', () => {
       const { output: _, ...payload } = output.payload;
       return entry('dataset.created', { ...payload, content, made: { epoch, attempt } }, 1);
     };
-    const paths = (...entries: Entry[]) => {
+    const paths = (...entries: AccountLogEntry[]) => {
       const view = viewOf(history, submitted, ...entries);
       const dataset = view.get('dataset', id(2));
-      return dataset && contentOf(view, dataset)?.files.map(({ path }) => path);
+      return dataset && getDatasetContent(view, dataset)?.files.map(({ path }) => path);
     };
     const lost = [outcome(1, 1, 10, 5), more(1, 1, ['a']), more(1, 1, ['b'], 1)];
     expect(paths(output, ...lost)).toEqual(['a', 'b']);

@@ -1,15 +1,20 @@
 import { describe, expect, it } from 'vitest';
+import {
+  type ChangedObjectCounts,
+  countChangedObjects,
+  describeChangedObjects,
+  getChangedObjects,
+} from '../../../../protocol/account/changed-objects.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
-import { countThings, describeThings, type ThingCounts, thingsOf } from '../../../../protocol/account/things.js';
-import { derivedId } from '../../../../protocol/wire/ids.js';
+import { deriveEntityId } from '../../../../protocol/wire/ids.js';
 
 const ACCOUNT = '00000000000000a1';
 const JOB = '00000000000000c1';
 const SET = '00000000000000d1';
 
 const count = (...entries: [type: string, payload: JsonObject][]) =>
-  countThings(entries.flatMap(([type, payload]) => thingsOf({ account: ACCOUNT, type, payload })));
-const only = (counts: Partial<ThingCounts>) => ({
+  countChangedObjects(entries.flatMap(([type, payload]) => getChangedObjects({ account: ACCOUNT, type, payload })));
+const only = (counts: Partial<ChangedObjectCounts>) => ({
   dataset: 0,
   collection: 0,
   history: 0,
@@ -20,7 +25,7 @@ const only = (counts: Partial<ThingCounts>) => ({
 
 describe('what a person counts', () => {
   it('in an upload is one dataset, wherever it is cut', () => {
-    const id = derivedId(JOB, 'output0');
+    const id = deriveEntityId(JOB, 'output0');
     const upload: [string, JsonObject][] = [
       ['job.submitted', { id: JOB, outputs: { output0: id } }],
       ['dataset.created', { id }],
@@ -32,7 +37,7 @@ describe('what a person counts', () => {
     expect(count(...upload.slice(3))).toEqual(only({ dataset: 1 }));
   });
 
-  it.each<[string, [string, JsonObject][], Partial<ThingCounts>]>([
+  it.each<[string, [string, JsonObject][], Partial<ChangedObjectCounts>]>([
     ['a dataset that was changed twice', [1, 2].map(() => ['dataset.updated', { id: SET }]), { dataset: 1 }],
     [
       'a history and its new name',
@@ -76,10 +81,10 @@ describe('what a person counts', () => {
   });
 
   it('is said in a few words', () => {
-    expect(describeThings(only({}))).toBe('');
-    expect(describeThings(only({ dataset: 1 }))).toBe('1 dataset');
-    expect(describeThings(only({ dataset: 2, history: 1 }))).toBe('2 datasets and 1 history');
-    expect(describeThings(only({ dataset: 2, collection: 3, history: 4, job: 5, settings: 1 }))).toBe(
+    expect(describeChangedObjects(only({}))).toBe('');
+    expect(describeChangedObjects(only({ dataset: 1 }))).toBe('1 dataset');
+    expect(describeChangedObjects(only({ dataset: 2, history: 1 }))).toBe('2 datasets and 1 history');
+    expect(describeChangedObjects(only({ dataset: 2, collection: 3, history: 4, job: 5, settings: 1 }))).toBe(
       '2 datasets, 3 collections, 4 histories, 5 jobs and 1 change of your settings',
     );
   });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Bitmap } from '../../../../protocol/blobs/bitmap.js';
-import { FetchPlan, OVERTAKEN_CHUNKS } from '../../../../protocol/blobs/fetch-plan.js';
+import { FetchPlan, HEDGE_AFTER_CHUNKS } from '../../../../protocol/blobs/fetch-plan.js';
 
 describe('a fetch plan', () => {
   it('hands each chunk that lacks out once while there are new ones', () => {
@@ -24,12 +24,12 @@ describe('a fetch plan', () => {
     const plan = new FetchPlan(Bitmap.empty(1000));
     plan.take('hangs', 2);
     plan.want(0);
-    for (let chunk = 2; chunk < 2 + OVERTAKEN_CHUNKS; chunk++) {
+    for (let chunk = 2; chunk < 2 + HEDGE_AFTER_CHUNKS; chunk++) {
       expect(plan.take('b', 1)?.start).toBe(chunk);
       plan.got(chunk);
     }
     expect(plan.take('b', 4)).toEqual({ start: 0, count: 2 });
-    expect(plan.take('c', 1)?.start).toBe(2 + OVERTAKEN_CHUNKS);
+    expect(plan.take('c', 1)?.start).toBe(2 + HEDGE_AFTER_CHUNKS);
   });
 
   it('hands out again what a dropped source did not bring', () => {

@@ -6,8 +6,8 @@ import { Bitmap } from '../../../../protocol/blobs/bitmap.js';
 import {
   BLOB_BYTES_MAX,
   chunkCount,
+  computeBlobId,
   isBlobId,
-  manifestId,
   manifestToBytes,
   parseManifest,
   verifyManifest,
@@ -31,7 +31,7 @@ describe('the id as a CID', () => {
   it('is the CID that multiformats makes of its manifest', () => {
     fc.assert(
       fc.property(manifests.map(manifestToBytes), (bytes) => {
-        expect(manifestId(bytes)).toBe(CID.createV1(0x55, createDigest(0x1e, blake3(bytes))).toString());
+        expect(computeBlobId(bytes)).toBe(CID.createV1(0x55, createDigest(0x1e, blake3(bytes))).toString());
       }),
       { seed: 13 },
     );
@@ -61,7 +61,7 @@ describe('a manifest', () => {
     fc.assert(
       fc.property(manifests, (manifest) => {
         const bytes = manifestToBytes(manifest);
-        const id = manifestId(bytes);
+        const id = computeBlobId(bytes);
         expect(isBlobId(id)).toBe(true);
         expect(verifyManifest(id, bytes)).toEqual(manifest);
         expect(manifestToBytes(parseManifest(bytes))).toEqual(bytes);
@@ -73,7 +73,7 @@ describe('a manifest', () => {
     fc.assert(
       fc.property(manifests, fc.nat(), fc.integer({ min: 1, max: 255 }), (manifest, position, change) => {
         const bytes = manifestToBytes(manifest);
-        const id = manifestId(bytes);
+        const id = computeBlobId(bytes);
         const at = position % bytes.length;
         bytes[at] = (bytes[at] as number) ^ change;
         expect(() => verifyManifest(id, bytes)).toThrow(expect.objectContaining({ code: 'blobs/bad-manifest' }));
@@ -102,7 +102,7 @@ describe('a manifest', () => {
 
 describe('the id of a blob', () => {
   it('is not what merely looks like one', () => {
-    const id = manifestId(manifestToBytes({ size: 0, chunkSize: CHUNK_BYTES, chunks: [] }));
+    const id = computeBlobId(manifestToBytes({ size: 0, chunkSize: CHUNK_BYTES, chunks: [] }));
     expect(isBlobId(id)).toBe(true);
     for (const wrong of ['', id.slice(1), `${id}a`, id.toUpperCase(), `../${id}`, `${id.slice(0, -1)}b`]) {
       expect(isBlobId(wrong)).toBe(false);

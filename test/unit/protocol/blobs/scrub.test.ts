@@ -1,7 +1,7 @@
 import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
-import { type Progress, restMs, Scrub } from '../../../../protocol/blobs/scrub.js';
+import { BlobScrubber, getScrubPauseMs, type ScrubProgress } from '../../../../protocol/blobs/scrub.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -42,7 +42,7 @@ async function world() {
   const state = { isBusy: false, peersHave: true };
   const asked: string[] = [];
   const make = () =>
-    new Scrub(
+    new BlobScrubber(
       {
         blobs,
         store,
@@ -163,8 +163,8 @@ describe('the last good copy', () => {
 });
 
 it('a round is spread over its time, rests while there is more to do, and not when it would be late', () => {
-  const at = (change: Partial<Progress>) =>
-    restMs({ now: 0, begunAt: 0, withinMs: 1000, done: 50, total: 100, isBusy: false, ...change });
+  const at = (change: Partial<ScrubProgress>) =>
+    getScrubPauseMs({ now: 0, begunAt: 0, withinMs: 1000, done: 50, total: 100, isBusy: false, ...change });
   expect(at({})).toBe(400);
   expect(at({ now: 400 })).toBe(0);
   expect(at({ now: 400, isBusy: true })).toBe(10_000);

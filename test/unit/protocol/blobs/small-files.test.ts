@@ -2,11 +2,11 @@ import { mkdtemp, readFile, rm, stat, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { SmallFiles } from '../../../../protocol/blobs/small-files.js';
+import { SmallFileIo } from '../../../../protocol/blobs/small-files.js';
 
 function world() {
   const time = { ms: 0 };
-  const files = new SmallFiles({ monotonic: () => time.ms });
+  const files = new SmallFileIo({ monotonic: () => time.ms });
   /** A call that takes so long when it is made directly. */
   const call = (ms: number) =>
     files.either(

@@ -3,14 +3,14 @@ import { chmod, type FileHandle, mkdtemp, readdir, readFile, rm, stat, writeFile
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { BACKLOG_MAX, SETTLE_MS } from '../../../../protocol/blobs/backlog.js';
+import { SMALL_BLOB_SYNC_DELAY_MS, SYNC_BACKLOG_MAX } from '../../../../protocol/blobs/backlog.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
-import { BYTES_NAMESPACE, SMALL_BYTES_MAX } from '../../../../protocol/blobs/blob-index.js';
+import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
+import { BLOB_CONTENT_NAMESPACE, SMALL_BLOB_BYTES_MAX } from '../../../../protocol/blobs/blob-index.js';
 import { type BlobStoreOptions, openBlobStore } from '../../../../protocol/blobs/blob-store.js';
-import { type Disk, systemDisk } from '../../../../protocol/blobs/disk.js';
+import { type DiskOperations, systemDisk } from '../../../../protocol/blobs/disk.js';
 import { writeOutSmallBlobs } from '../../../../protocol/blobs/format-2.js';
-import { describeSmall } from '../../../../protocol/blobs/manifest.js';
-import { Shelf } from '../../../../protocol/blobs/shelf.js';
+import { hashSmallBlob } from '../../../../protocol/blobs/manifest.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { content, enospc, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
@@ -37,7 +37,7 @@ let seed: number;
 const written: FileHandle[] = [];
 
 beforeEach(async () => {
-  vi.spyOn(Shelf, 'fans').mockReturnValue(FANS);
+  vi.spyOn(BlobCommitter, 'fans').mockReturnValue(FANS);
   root = await mkdtemp(join(tmpdir(), 'galaxy-small-'));
   disk = await ForgetfulDisk.watch(root);
   rows = new Rows();
@@ -60,7 +60,7 @@ async function start(options: Partial<BlobStoreOptions> = {}): Promise<void> {
     steps.push(name);
     await at(name);
   };
-  const watched: Disk = {
+  const watched: DiskOperations = {
     freeBytes: systemDisk.freeBytes,
     create: (...given) => step('create').then(() => systemDisk.create(...given)),
     write: (file, ...given) => {
@@ -88,7 +88,7 @@ function cutPower(): Promise<void> {
 function small(size = 2048) {
   while (true) {
     const bytes = someBytes(size, ++seed);
-    const described = describeSmall(bytes);
+    const described = hashSmallBlob(bytes);
     if (FANS.includes(described.blob.slice(-2))) return { ...described, bytes };
   }
 }
@@ -99,7 +99,7 @@ async function stored(size?: number) {
   return { ...one, path: blobs.path(one.blob) };
 }
 
-const withRows = () => rows.range(BYTES_NAMESPACE, {}).map(([blob]) => blob);
+const withRows = () => rows.range(BLOB_CONTENT_NAMESPACE, {}).map(([blob]) => blob);
 
 async function expectWhole({ blob, bytes }: { blob: string; bytes: Uint8Array }): Promise<void> {
   expect(Buffer.compare(await readFile(blobs.path(blob)), bytes)).toBe(0);
@@ -137,7 +137,7 @@ const WAYS: Record<string, (one: ReturnType<typeof small>) => Promise<unknown>> 
 
 describe.each(Object.entries(WAYS))('%s that is small', (_, take) => {
   it('costs one batch and no other sync, and outlives a power cut', async () => {
-    const one = small(SMALL_BYTES_MAX);
+    const one = small(SMALL_BLOB_BYTES_MAX);
     const synced = vi.spyOn(disk, 'synced');
     await take(one);
     expect(steps).toEqual(['create', 'commit', 'committed']);
@@ -260,7 +260,7 @@ describe('the bytes in the store', () => {
   it('go after a minute, when file and folder are synced', async () => {
     const one = await stored();
     const reached = holdAt('committed');
-    clock.advance(SETTLE_MS);
+    clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
     await reached;
     expect(withRows()).toEqual([]);
     await cutPower();
@@ -277,7 +277,7 @@ describe('the bytes in the store', () => {
   it('stay for a blob that was deleted and came again while its first file was settled', async () => {
     const one = await stored();
     const reached = holdAt('folder');
-    clock.advance(SETTLE_MS);
+    clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
     const goOn = await reached;
     await blobs.remove(one.blob, async () => true);
     await put(blobs, one.bytes);
@@ -309,8 +309,8 @@ describe('the bytes in the store', () => {
   });
 
   it('are bounded: settling begins at half, and beyond the bound each file is synced as it comes', async () => {
-    const usual = BACKLOG_MAX.blobs;
-    BACKLOG_MAX.blobs = 4;
+    const usual = SYNC_BACKLOG_MAX.blobs;
+    SYNC_BACKLOG_MAX.blobs = 4;
     try {
       const reached = holdAt('folder');
       const all = [await stored(), await stored()];
@@ -320,24 +320,24 @@ describe('the bytes in the store', () => {
       await cutPower();
       for (const one of all) await expectWhole(one);
     } finally {
-      BACKLOG_MAX.blobs = usual;
+      SYNC_BACKLOG_MAX.blobs = usual;
     }
   });
 
   it('go when the disk is well again, also when so many wait that no new one joins them', async () => {
-    const usual = BACKLOG_MAX.blobs;
-    BACKLOG_MAX.blobs = 1;
+    const usual = SYNC_BACKLOG_MAX.blobs;
+    SYNC_BACKLOG_MAX.blobs = 1;
     try {
       at = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
       await stored();
       await vi.waitUntil(() => steps.includes('folder'), HANG_MS);
       at = () => {};
       await vi.waitUntil(() => {
-        clock.advance(SETTLE_MS);
+        clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
         return withRows().length === 0;
       }, HANG_MS);
     } finally {
-      BACKLOG_MAX.blobs = usual;
+      SYNC_BACKLOG_MAX.blobs = usual;
     }
   });
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Window } from '../../../../protocol/blobs/window.js';
+import { BackpressureWindow } from '../../../../protocol/blobs/window.js';
 
 const turns = async (count = 5) => {
   for (let turn = 0; turn < count; turn++) await Promise.resolve();
@@ -27,7 +27,7 @@ class Works {
 describe('a window', () => {
   it('begins what has room and lets the rest wait in line', async () => {
     const works = new Works();
-    const window = new Window({ bytesMax: 10, worksMax: 3 });
+    const window = new BackpressureWindow({ bytesMax: 10, worksMax: 3 });
     const added = [4, 4, 4, 2].map((bytes, name) => window.add(bytes, works.work(name)));
     await turns();
     // The last would fit, but those who came before it go first.
@@ -39,7 +39,7 @@ describe('a window', () => {
 
   it('takes a work larger than itself alone', async () => {
     const works = new Works();
-    const window = new Window({ bytesMax: 10, worksMax: 3 });
+    const window = new BackpressureWindow({ bytesMax: 10, worksMax: 3 });
     void window.add(1, works.work(0));
     void window.add(50, works.work(1));
     void window.add(1, works.work(2));
@@ -53,7 +53,7 @@ describe('a window', () => {
 
   it('is drained when the last work has ended, those in line included', async () => {
     const works = new Works();
-    const window = new Window({ bytesMax: 1, worksMax: 1 });
+    const window = new BackpressureWindow({ bytesMax: 1, worksMax: 1 });
     await window.drained();
     void window.add(1, works.work(0));
     void window.add(1, works.work(1));
@@ -72,7 +72,7 @@ describe('a window', () => {
     await fc.assert(
       fc.asyncProperty(bytes, fc.infiniteStream(fc.nat()), async (sizes, picks) => {
         const works = new Works();
-        const window = new Window({ bytesMax: 10, worksMax: 4 });
+        const window = new BackpressureWindow({ bytesMax: 10, worksMax: 4 });
         const adding = Promise.all(sizes.map((size, name) => window.add(size, works.work(name))));
         const ended = new Set<number>();
         while (ended.size < sizes.length) {

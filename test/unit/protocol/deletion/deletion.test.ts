@@ -1,16 +1,16 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Deletion } from '../../../../protocol/deletion/deletion.js';
-import { deletionText } from '../../../../protocol/deletion/deletion-text.js';
-import { DAY_MS, type Verdict } from '../../../../protocol/deletion/verdict.js';
+import { type BlobDeletionDecision, DAY_MS } from '../../../../protocol/deletion/decision.js';
+import { BlobGarbageCollector } from '../../../../protocol/deletion/deletion.js';
+import { formatDeletionStatus } from '../../../../protocol/deletion/deletion-text.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-const running: Deletion[] = [];
+const running: BlobGarbageCollector[] = [];
 afterEach(async () => {
   for (const one of running.splice(0)) await one.stop();
 });
 
-function world(verdicts: Record<string, Verdict>) {
+function world(verdicts: Record<string, BlobDeletionDecision>) {
   const clock = new ManualClock();
   const looks: number[] = [];
   const blobs = {
@@ -21,10 +21,10 @@ function world(verdicts: Record<string, Verdict>) {
     remove: async () => true,
   };
   const judges = {
-    judge: async (some: readonly { blob: string }[]) => some.map(({ blob }) => verdicts[blob] as Verdict),
+    judge: async (some: readonly { blob: string }[]) => some.map(({ blob }) => verdicts[blob] as BlobDeletionDecision),
     mayGo: async () => true,
   };
-  const deletion = new Deletion({ blobs, judges, clock, log: silentLogger }, { graceMs: 30 * DAY_MS });
+  const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs: 30 * DAY_MS });
   running.push(deletion);
   /** Time passes, and what became due is done. */
   const pass = async (ms: number) => {
@@ -34,7 +34,7 @@ function world(verdicts: Record<string, Verdict>) {
   return { deletion, looks, pass, verdicts };
 }
 
-const late: Verdict = { may: 'stay', because: 'reports', of: ['Oslo', 'Uppsala'] };
+const late: BlobDeletionDecision = { may: 'stay', because: 'reports', of: ['Oslo', 'Uppsala'] };
 
 describe('the passes over all blobs', () => {
   it('come once a day; sooner while somebody holds deletions up, and less and less often', async () => {
@@ -53,12 +53,12 @@ describe('the passes over all blobs', () => {
   });
 
   it('tell the operator how much waits, and for whom', async () => {
-    const grace: Verdict = { may: 'stay', because: 'grace', until: 5 };
+    const grace: BlobDeletionDecision = { may: 'stay', because: 'grace', until: 5 };
     const { deletion } = world({ a: late, b: grace, c: { may: 'stay', because: 'needed' }, d: { may: 'go' } });
     await deletion.look();
     const status = deletion.status();
     expect(status).toMatchObject({ waiting: { objects: 2, bytes: 2000 }, deleted: { objects: 1, bytes: 1000 } });
-    expect(deletionText(status)).toEqual([
+    expect(formatDeletionStatus(status)).toEqual([
       'To be deleted: 2 files, 2.0 kB that nothing refers to any more, each after its grace period',
       'Held up by Oslo: 1 file, 1.0 kB; it has not reported its changes since',
       'Held up by Uppsala: 1 file, 1.0 kB; it has not reported its changes since',

@@ -3,14 +3,14 @@
  * that the test moves. A member that is cut off neither reports nor hears anything, and may refer to what others purge.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DeletionJudges } from '../../../../coordinator/repository/deletion-judges.js';
-import { Reports } from '../../../../coordinator/repository/reports.js';
-import { NodeJudges } from '../../../../node/network/deletion/node-judges.js';
-import { WrittenUntil } from '../../../../node/network/deletion/written-until.js';
+import { RepositoryDeletionChecker } from '../../../../coordinator/repository/deletion-checker.js';
+import { MemberLogDeliveryReports } from '../../../../coordinator/repository/reports.js';
+import { NodeBlobDeletionPolicy } from '../../../../node/network/deletion/deletion-policy.js';
+import { LogWatermarkTracker } from '../../../../node/network/deletion/log-watermark.js';
 import { Ledger } from '../../../../node/network/replication/ledger.js';
-import type { Draft } from '../../../../protocol/account/entry.js';
-import { Deletion } from '../../../../protocol/deletion/deletion.js';
-import { DAY_MS } from '../../../../protocol/deletion/verdict.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import { DAY_MS } from '../../../../protocol/deletion/decision.js';
+import { BlobGarbageCollector } from '../../../../protocol/deletion/deletion.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { BlobFixture, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import {
@@ -31,7 +31,7 @@ const COORDINATOR = 'coordinator';
 
 let clock: ManualClock;
 let repository: TestLog;
-let reports: Reports;
+let reports: MemberLogDeliveryReports;
 let states: Map<string, string>;
 let stores: BlobFixture[];
 
@@ -42,7 +42,7 @@ beforeEach(async () => {
   states = new Map();
   stores = [];
   const rows = () => [...states].map(([peerId, state]) => ({ peerId, name: peerId, state })) as never;
-  reports = new Reports({ registry: { rows }, storeId: () => STORE });
+  reports = new MemberLogDeliveryReports({ registry: { rows }, storeId: () => STORE });
 });
 
 afterEach(async () => {
@@ -63,8 +63,8 @@ async function member(name: string, account: string) {
   let isCutOff = false;
   let busySince: number | undefined;
   let lookUps = 0;
-  const coordinator = new DeletionJudges({ accounts: () => repository.log, reports, clock }, { graceMs });
-  const judges = new NodeJudges(
+  const coordinator = new RepositoryDeletionChecker({ accounts: () => repository.log, reports, clock }, { graceMs });
+  const judges = new NodeBlobDeletionPolicy(
     {
       log: {
         needs: {
@@ -86,8 +86,8 @@ async function member(name: string, account: string) {
     { graceMs },
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
-  const deletion = new Deletion({ blobs, judges, clock, log: silentLogger }, { graceMs });
-  const written = new WrittenUntil({
+  const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs });
+  const written = new LogWatermarkTracker({
     log: test.log,
     ledger,
     repository: () => ({ peer: COORDINATOR, storeId: STORE }),
@@ -104,7 +104,7 @@ async function member(name: string, account: string) {
     blobs,
     ledger,
     deletion,
-    append: (...drafts: Draft[]) => test.log.append(account, () => drafts),
+    append: (...drafts: DraftEntry[]) => test.log.append(account, () => drafts),
     cutOff: (now: boolean) => {
       isCutOff = now;
     },
@@ -134,7 +134,7 @@ async function days(count: number, ...members: Member[]): Promise<void> {
   }
 }
 
-const showing = (id: string, { blob, size }: { blob: string; size: number }): Draft =>
+const showing = (id: string, { blob, size }: { blob: string; size: number }): DraftEntry =>
   datasetCreated(id, 1, {
     content: {
       state: 'ok',
@@ -147,7 +147,7 @@ const showing = (id: string, { blob, size }: { blob: string; size: number }): Dr
       metadata: {},
     },
   });
-const purged = (id: string): Draft => ({ type: 'dataset.purged', payload: { id } });
+const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: { id } });
 
 describe('bytes in a network', () => {
   it('go from every holder once everybody has reported, and not before', async () => {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Draft } from '../../../../protocol/account/entry.js';
-import type { Applied } from '../../../../protocol/log/account-log.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
+import type { EntriesAppliedEvent } from '../../../../protocol/log/account-log.js';
 import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
@@ -20,7 +20,7 @@ afterEach(removeTestLogs);
 describe('appending to an account log', () => {
   it('shows what was appended, numbers it from 1 and says so after the fsync', async () => {
     const { log } = await openTestLog();
-    const told: Applied[] = [];
+    const told: EntriesAppliedEvent[] = [];
     log.onApplied((applied) => told.push(applied));
     const { entries, view } = await log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1)]);
     expect(entries.map(({ seq, type, epoch }) => ({ seq, type, epoch }))).toEqual([
@@ -65,7 +65,7 @@ describe('appending to an account log', () => {
   it('refuses an entry of an unknown type, a wrong or an unknown field, too much nesting, too many bytes', async () => {
     const { log } = await openTestLog();
     const nested = JSON.parse(`${'['.repeat(200)}${']'.repeat(200)}`) as string[];
-    const wrong: { draft: Draft; code: string; reason: RegExp }[] = [
+    const wrong: { draft: DraftEntry; code: string; reason: RegExp }[] = [
       { draft: { type: 'history.exploded', payload: {} }, code: 'log/invalid-entry', reason: /no such type/ },
       { draft: historyCreated('not an id'), code: 'log/invalid-entry', reason: /^.*id/ },
       {

@@ -1,9 +1,9 @@
 /** The log knows which blobs its accounts need, whatever the order in which entries come, and after a version that did not. */
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Draft } from '../../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { EntryDefinition } from '../../../../protocol/account/kind.js';
-import { KINDS } from '../../../../protocol/account/kinds.js';
-import { unreadBlobs } from '../../../../protocol/log/blob-needs.js';
+import { RECORD_KIND_DEFINITIONS } from '../../../../protocol/account/kinds.js';
+import { findBlobsInUnknownFields } from '../../../../protocol/log/blob-needs.js';
 import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
@@ -22,7 +22,7 @@ import {
 afterEach(removeTestLogs);
 
 const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
-const purged = (id: string): Draft => ({ type: 'dataset.purged', payload: { id } });
+const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: { id } });
 
 describe('the blobs that an account needs', () => {
   it('are those of datasets that are not purged, and since when one is not needed is told', async () => {
@@ -100,7 +100,7 @@ describe('the blobs that an account needs', () => {
   });
 
   it('are asked of every kind of record whose entries name one', () => {
-    const naming = Object.entries(KINDS).filter(([, { entries }]) =>
+    const naming = Object.entries(RECORD_KIND_DEFINITIONS).filter(([, { entries }]) =>
       Object.values<EntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
     );
     expect(naming.map(([kind]) => kind)).toContain('dataset');
@@ -109,8 +109,12 @@ describe('the blobs that an account needs', () => {
 
   it('include every blob whose id stands in what this version cannot read', () => {
     const stone = { stone: { blob: blob('s') } };
-    expect(unreadBlobs({ type: 'sculpture.created', payload: stone })).toEqual([blob('s')]);
-    expect(unreadBlobs({ type: 'dataset.purged', payload: { id: hex(1), ...stone } })).toEqual([blob('s')]);
-    expect(unreadBlobs({ type: 'upload.carried', payload: { id: 'f'.repeat(32), file: null } })).toEqual([]);
+    expect(findBlobsInUnknownFields({ type: 'sculpture.created', payload: stone })).toEqual([blob('s')]);
+    expect(findBlobsInUnknownFields({ type: 'dataset.purged', payload: { id: hex(1), ...stone } })).toEqual([
+      blob('s'),
+    ]);
+    expect(findBlobsInUnknownFields({ type: 'upload.carried', payload: { id: 'f'.repeat(32), file: null } })).toEqual(
+      [],
+    );
   });
 });

@@ -1,9 +1,9 @@
 /** The totals in each account's row: they are right however the entries came, and a row without them hides no job. */
 import { afterEach, expect, it } from 'vitest';
-import type { Draft } from '../../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
+import type { AccountTotals } from '../../../../protocol/log/account-totals.js';
 import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
-import type { Tally } from '../../../../protocol/log/tally.js';
 import { readJson } from '../../../../protocol/runtime/store/store.js';
 import {
   ACCOUNT,
@@ -25,20 +25,20 @@ import { LoadCount } from '../../../support/load-count.js';
 afterEach(removeTestLogs);
 
 const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
-const invoked = (id: string, more: Draft['payload'] = {}): Draft => ({
+const invoked = (id: string, more: DraftEntry['payload'] = {}): DraftEntry => ({
   type: 'invocation.created',
   payload: { id, createdAt: 1, workflow: hex(90), version: hex(91), history: HISTORY, inputs: {}, ...more },
 });
-const scheduled = (id: string): Draft => ({
+const scheduled = (id: string): DraftEntry => ({
   type: 'invocation.ended',
   payload: { id, state: 'scheduled', endedAt: 2 },
 });
-const job = (number: number): Draft[] => [
+const job = (number: number): DraftEntry[] => [
   jobSubmitted(hex(number), hex(number + 100)),
   datasetCreated(hex(number + 100), number, { job: hex(number), output: 'out' }),
 ];
 
-const STEPS: Draft[][] = [
+const STEPS: DraftEntry[][] = [
   [historyCreated(), historyCreated(hex(50)), ...job(1), ...job(2), ...job(3)],
   [jobEnded(hex(1), { outputs: { out: holding(blob('a'), 700) } }), invoked(hex(60)), invoked(hex(61), { told: true })],
   [jobEnded(hex(2), { outputs: { out: holding(blob('b'), 30) } }), scheduled(hex(60)), scheduled(hex(61))],
@@ -48,12 +48,12 @@ const STEPS: Draft[][] = [
     { type: 'history.purged', payload: { id: hex(50) } },
   ],
 ];
-const AT_THE_END: Tally = {
+const AT_THE_END: AccountTotals = {
   ...{ jobs: 3, openJobs: 1, invocations: 2, openInvocations: 1 },
   ...{ histories: 1, datasets: 3, bytes: 40 },
 };
 
-function countedIn(view: AccountView): Partial<Tally> {
+function countedIn(view: AccountView): Partial<AccountTotals> {
   return {
     jobs: [...view.list('job')].length,
     openJobs: view.openJobs().length,

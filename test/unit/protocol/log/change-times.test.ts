@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ChangeTimes, LEAD_MAX_MS } from '../../../../protocol/log/change-times.js';
+import { ChangeTimestampSource, TIMESTAMP_LEAD_MS_MAX } from '../../../../protocol/log/change-times.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 it('50,000 changes lead the clock by less than a second, also with a poll after each', () => {
   for (const pollEvery of [1, 7, Number.POSITIVE_INFINITY]) {
     const clock = new ManualClock();
-    const times = new ChangeTimes({ clock });
+    const times = new ChangeTimestampSource({ clock });
     let [told, lead, missed] = [0, 0, 0];
     for (let n = 1; n <= 50_000; n++) {
       if (n % 50 === 0) clock.advance(1);
@@ -16,7 +16,7 @@ it('50,000 changes lead the clock by less than a second, also with a poll after 
       lead = Math.max(lead, time - clock.now());
     }
     expect(missed).toBe(0);
-    expect(lead).toBeLessThanOrEqual(LEAD_MAX_MS);
+    expect(lead).toBeLessThanOrEqual(TIMESTAMP_LEAD_MS_MAX);
     // Once the burst is over, a poll is told the time itself and comes to rest.
     const last = times.next();
     clock.advance(1);
@@ -36,12 +36,12 @@ it('a change is later than all that a poll was told, whatever the clocks do', ()
   });
   const holds = fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
     const clock = new ManualClock();
-    let times = new ChangeTimes({ clock });
+    let times = new ChangeTimestampSource({ clock });
     let [told, last] = [0, 0];
     for (const { setBy, seenAhead, changes, pollEvery, restarts } of steps) {
       clock.setBy(setBy);
       if (restarts) {
-        times = new ChangeTimes({ clock });
+        times = new ChangeTimestampSource({ clock });
         times.found(last);
       }
       for (let n = 0; n < changes; n++) {

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Entry } from '../../../../protocol/account/entry.js';
+import type { AccountLogEntry } from '../../../../protocol/account/entry.js';
 import type { StoredRecord } from '../../../../protocol/account/patch.js';
-import { fold } from '../../../../protocol/log/fold.js';
-import { entryKey, LOG_NAMESPACE, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
+import { getEntryStoreKey, LOG_NAMESPACE, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
+import { reduceEntries } from '../../../../protocol/log/reduce.js';
 import { decodeEntry } from '../../../../protocol/log/segment.js';
-import { canonicalView } from '../../../../protocol/log/view.js';
+import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
 import {
   ACCOUNT,
@@ -36,8 +36,8 @@ async function openFaulty(folder?: string) {
 }
 
 /** Reads the entries and the records as they lie on disk. */
-async function onDisk(store: Store): Promise<{ entries: Entry[]; records: Map<string, StoredRecord> }> {
-  const entries: Entry[] = [];
+async function onDisk(store: Store): Promise<{ entries: AccountLogEntry[]; records: Map<string, StoredRecord> }> {
+  const entries: AccountLogEntry[] = [];
   for (const [key, row] of await collect(store.iterate(LOG_NAMESPACE.entry))) {
     const segment = parseSegmentKey(key.slice(0, key.lastIndexOf('/')));
     if (segment) entries.push(decodeEntry(segment, row.subarray(32)));
@@ -144,7 +144,7 @@ describe('an account log whose store fails', () => {
           const store = await openStore(folder);
           const { entries, records } = await onDisk(store);
           await store.close();
-          expect(stripped(fold(entries))).toEqual(records);
+          expect(stripped(reduceEntries(entries))).toEqual(records);
           // Two entries of one append are there together or not at all.
           const ids = new Set(entries.map(({ payload }) => payload.id as string));
           for (const known of ids) expect(ids).toContain(hex(((Number.parseInt(known, 16) - 1) ^ 1) + 1));
@@ -178,7 +178,7 @@ describe('an account log whose machine loses its power', () => {
     expect(view.get('history', HISTORY)?.name).toBe('acknowledged');
     expect([...view.list('dataset')].map(({ id }) => id)).toEqual(ids);
     const { entries, records } = await onDisk(again.store);
-    expect(stripped(fold(entries))).toEqual(records);
+    expect(stripped(reduceEntries(entries))).toEqual(records);
   });
 });
 
@@ -211,22 +211,26 @@ describe('a damaged store', () => {
   const gone = (ns: string, key: string) => ({ ns, key, delete: true as const });
 
   it('with a missing entry is refused by name and not written over', async () => {
-    const refused = await damaged((store, segment) => store.commit([gone(LOG_NAMESPACE.entry, entryKey(segment, 2))]));
+    const refused = await damaged((store, segment) =>
+      store.commit([gone(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2))]),
+    );
     expect(refused).toMatchObject({
       data: { key: expect.stringMatching(/log\.entry .*0000002$/), reason: 'it is missing' },
     });
   });
 
   it('with a missing last entry is refused', async () => {
-    const refused = await damaged((store, segment) => store.commit([gone(LOG_NAMESPACE.entry, entryKey(segment, 3))]));
+    const refused = await damaged((store, segment) =>
+      store.commit([gone(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 3))]),
+    );
     expect(refused).toMatchObject({ data: { key: expect.stringMatching(/0000003$/), reason: 'it is missing' } });
   });
 
   it('with a changed entry is refused', async () => {
     const refused = await damaged(async (store, segment) => {
-      const row = Buffer.from((await store.get(LOG_NAMESPACE.entry, entryKey(segment, 2))) ?? []);
+      const row = Buffer.from((await store.get(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2))) ?? []);
       row.writeUInt8(row.readUInt8(row.length - 4) ^ 1, row.length - 4);
-      await store.commit([put(LOG_NAMESPACE.entry, entryKey(segment, 2), row)]);
+      await store.commit([put(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2), row)]);
     });
     expect(refused).toMatchObject({ data: { reason: 'its hash does not fit' } });
   });
@@ -255,7 +259,7 @@ describe('records folded by another version of the reducers', () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1), historyRenamed('now')]);
     const before = await first.log.view(ACCOUNT);
-    const digest = canonicalView(before);
+    const digest = viewToCanonicalJson(before);
     const applied = before.get('history', HISTORY)?.applied;
     await first.close();
     const store = await openStore(first.folder);
@@ -276,13 +280,13 @@ describe('records folded by another version of the reducers', () => {
     await store.close();
     const second = await openTestLog({ folder: first.folder });
     const view = await second.log.view(ACCOUNT);
-    expect(canonicalView(view)).toBe(digest);
+    expect(viewToCanonicalJson(view)).toBe(digest);
     // What did not change keeps its time; what did, has a new one.
     expect(view.get('history', HISTORY)?.applied).toBeGreaterThan(applied as number);
     const { entries, records } = await onDisk(second.store);
-    expect(stripped(fold(entries))).toEqual(records);
+    expect(stripped(reduceEntries(entries))).toEqual(records);
     await second.close();
     const third = await openTestLog({ folder: first.folder });
-    expect(canonicalView(await third.log.view(ACCOUNT))).toBe(digest);
+    expect(viewToCanonicalJson(await third.log.view(ACCOUNT))).toBe(digest);
   });
 });

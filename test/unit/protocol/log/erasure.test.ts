@@ -1,9 +1,9 @@
 import { afterEach, expect, it } from 'vitest';
-import { libraryTransfer } from '../../../../node/data/libraries/transfer.js';
-import { nextPush, paddedPush } from '../../../../node/network/replication/journal-push.js';
-import { EVERYBODY } from '../../../../protocol/account/kind.js';
-import { judgeErased } from '../../../../protocol/deletion/verdict.js';
-import { deleteLog } from '../../../../protocol/erasure/log-rows.js';
+import { generateLibraryTransfer } from '../../../../node/data/libraries/transfer.js';
+import { buildLegacyJournalPush, buildNextJournalPush } from '../../../../node/network/replication/journal-push.js';
+import { PUBLISHED_INDEX_KEY } from '../../../../protocol/account/kind.js';
+import { decideErasedBlobDeletion } from '../../../../protocol/deletion/decision.js';
+import { deleteAccountLog } from '../../../../protocol/erasure/log-rows.js';
 import { LOG_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
@@ -30,7 +30,7 @@ async function openHolder(node: string) {
   const erase = async () => {
     erased = ACCOUNT;
     await log.unload?.(ACCOUNT);
-    await deleteLog(store, ACCOUNT);
+    await deleteAccountLog(store, ACCOUNT);
   };
   return { log, store, erase };
 }
@@ -56,11 +56,11 @@ it('pushes a journal past erased entries, and pads it for an older peer', async 
   const { log, erase } = await openHolder('home');
   await log.append(ACCOUNT, () => [historyCreated(), historyRenamed('x')]);
   await erase();
-  expect(await paddedPush(log, log.writer, 0)).toBeUndefined();
+  expect(await buildLegacyJournalPush(log, log.writer, 0)).toBeUndefined();
   await log.append(OTHER, () => [historyCreated(hex(2))]);
   const run = { key: { account: OTHER }, entries: [expect.anything()] };
-  expect(await nextPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
-  expect(await paddedPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
+  expect(await buildNextJournalPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
+  expect(await buildLegacyJournalPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
 });
 
 it.each([
@@ -74,10 +74,12 @@ it.each([
     { type: 'library_folder.created', payload: { id: root, library, name: 'Genomes', createdAt: 1 } },
     datasetCreated(dataset, 1, { history: root, content: holding(BLOB) }),
   ]);
-  await home.log.append(OTHER, () => [...libraryTransfer(view, OTHER)].flat());
+  await home.log.append(OTHER, () => [...generateLibraryTransfer(view, OTHER)].flat());
   for (const account of accounts) await copy(home.log, holder.log, account);
   await holder.erase();
-  expect(await collect(holder.log.listedFor(EVERYBODY, 'library'))).toMatchObject([{ id: library, account: OTHER }]);
+  expect(await collect(holder.log.listedFor(PUBLISHED_INDEX_KEY, 'library'))).toMatchObject([
+    { id: library, account: OTHER },
+  ]);
   expect(await holder.log.ownerOf(dataset)).toBe(OTHER);
   expect((await holder.log.needs.of(BLOB)).neededBy).toEqual(new Set([OTHER]));
   expect((await holder.log.view(OTHER)).get('library', library)?.access).toEqual([OTHER]);
@@ -89,5 +91,5 @@ it.each([
   [false, 2000, 1000, { because: 'work' }],
   [false, 1000, 2000, { may: 'go' }],
 ])('judges an erased file: needed %s, stored at %i, a job runs since %s', (isNeeded, keptAt, busySince, verdict) => {
-  expect(judgeErased({ isNeeded, keptAt }, { now: 60_000, busySince })).toMatchObject(verdict);
+  expect(decideErasedBlobDeletion({ isNeeded, keptAt }, { now: 60_000, busySince })).toMatchObject(verdict);
 });

@@ -1,12 +1,17 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
-import { LogExchange, type LogExchangePolicy, logCalls, serveLog } from '../../../../protocol/log/exchange.js';
-import type { SegmentRun } from '../../../../protocol/log/segment.js';
-import { shortRuns } from '../../../../protocol/log/short-runs.js';
+import {
+  accountLogRpcCalls,
+  LogExchangeClient,
+  type LogExchangePolicy,
+  serveAccountLogProtocol,
+} from '../../../../protocol/log/exchange.js';
+import type { SegmentEntryBatch } from '../../../../protocol/log/segment.js';
+import { splitEntryBatches } from '../../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { call } from '../../../../protocol/wire/rpc.js';
+import { callPeer } from '../../../../protocol/wire/rpc.js';
 import {
   ACCOUNT,
   datasetCreated,
@@ -32,7 +37,7 @@ async function pair(options: { policy?: Partial<LogExchangePolicy>; serve?: (log
   const here = await openTestLog({ node: 'here' });
   const there = await openTestLog({ node: 'there' });
   const host = network.host('here');
-  await serveLog({
+  await serveAccountLogProtocol({
     host: network.host('there'),
     log: options.serve?.(there.log) ?? there.log,
     store: there.store,
@@ -41,7 +46,7 @@ async function pair(options: { policy?: Partial<LogExchangePolicy>; serve?: (log
     storeId: STORE_ID,
     policy: { mayRead: () => undefined, mayPush: () => undefined, ...options.policy },
   });
-  return { network, host, here, there, exchange: new LogExchange({ host, log: here.log }) };
+  return { network, host, here, there, exchange: new LogExchangeClient({ host, log: here.log }) };
 }
 
 async function write(test: TestLog, count: number, account = ACCOUNT): Promise<void> {
@@ -55,7 +60,7 @@ async function wholePush(test: TestLog, through?: number) {
   const { writer } = test.log;
   const [mine] = await test.log.writers();
   const items = await test.log.journal(writer, 1, 10_000);
-  const runs: SegmentRun[] = [];
+  const runs: SegmentEntryBatch[] = [];
   for (const account of new Set(items.map(({ key }) => key.account))) {
     const run = await test.log.read({ account, epoch: 1, writer }, 1, 1_000_000);
     if (run) runs.push(run);
@@ -72,7 +77,8 @@ describe('many entries of one account', () => {
       const names = Array.from({ length: 400 }, (_, index) => historyRenamed(`name ${index}`));
       await writer.log.append(ACCOUNT, () => [historyCreated(), ...names]);
       const push = await wholePush(writer);
-      if (way === 'holder') for (const run of await shortRuns(writer.log, push.runs)) await from.log.receive(run);
+      if (way === 'holder')
+        for (const run of await splitEntryBatches(writer.log, push.runs)) await from.log.receive(run);
       const sizes: number[] = [];
       to.log.onApplied(({ entries }) => sizes.push(entries.length));
       if (way === 'push') await exchange.push('there', push, limit());
@@ -277,13 +283,17 @@ describe('giving an account', () => {
 describe('the wire', () => {
   it('refuses malformed questions before anything is looked up', async () => {
     const { host } = await pair();
-    const ask = (def: (typeof logCalls)[keyof typeof logCalls], body: object) =>
-      call(host, 'there', { ...def, request: z.unknown() } as never, body as never, limit());
-    await expect(ask(logCalls.position, { writer: '../x' })).rejects.toMatchObject({ code: 'wire/malformed' });
-    await expect(ask(logCalls.vector, { account: 'x' })).rejects.toMatchObject({ code: 'wire/malformed' });
+    const ask = (def: (typeof accountLogRpcCalls)[keyof typeof accountLogRpcCalls], body: object) =>
+      callPeer(host, 'there', { ...def, request: z.unknown() } as never, body as never, limit());
+    await expect(ask(accountLogRpcCalls.position, { writer: '../x' })).rejects.toMatchObject({
+      code: 'wire/malformed',
+    });
+    await expect(ask(accountLogRpcCalls.vector, { account: 'x' })).rejects.toMatchObject({ code: 'wire/malformed' });
     const key = { account: ACCOUNT, epoch: -1, writer: hex(1) };
-    await expect(ask(logCalls.read, { key, from: 1 })).rejects.toMatchObject({ code: 'wire/malformed' });
-    await expect(ask(logCalls.push, { writer: hex(1), after: 0, through: 1.5, runs: [] })).rejects.toMatchObject({
+    await expect(ask(accountLogRpcCalls.read, { key, from: 1 })).rejects.toMatchObject({ code: 'wire/malformed' });
+    await expect(
+      ask(accountLogRpcCalls.push, { writer: hex(1), after: 0, through: 1.5, runs: [] }),
+    ).rejects.toMatchObject({
       code: 'wire/malformed',
     });
   });
@@ -291,7 +301,7 @@ describe('the wire', () => {
   it('names a segment that is not here', async () => {
     const { host } = await pair();
     const key = { account: ACCOUNT, epoch: 1, writer: hex(1) };
-    await expect(call(host, 'there', logCalls.read, { key, from: 1 }, limit())).rejects.toMatchObject({
+    await expect(callPeer(host, 'there', accountLogRpcCalls.read, { key, from: 1 }, limit())).rejects.toMatchObject({
       code: 'exchange/not-held',
     });
   });

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { JournalMarks } from '../../../../protocol/log/journal-marks.js';
+import { JournalTimeIndex } from '../../../../protocol/log/journal-marks.js';
 
 it('tells by which position all was written that was applied by a time', () => {
-  const marks = new JournalMarks();
+  const marks = new JournalTimeIndex();
   expect(marks.through(5)).toBe(0);
   marks.add(10, 2);
   marks.add(12, 3);
@@ -13,7 +13,7 @@ it('tells by which position all was written that was applied by a time', () => {
 it('never names too early a position, however few marks are kept, and knows what is older than the journal', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 200 }), (sizes) => {
-      const marks = new JournalMarks({ marksMax: 8 });
+      const marks = new JournalTimeIndex({ marksMax: 8 });
       const ends: number[] = [];
       for (const [time, size] of sizes.entries()) {
         ends.push((ends.at(-1) ?? 0) + size);

@@ -1,14 +1,19 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compiledSchemaOf, type EntryType, entrySchemas, patchesOf } from '../../../../protocol/account/entries.js';
-import { json } from '../../../../protocol/account/kind.js';
+import {
+  type EntryType,
+  entrySchemas,
+  entryToPatches,
+  getCompiledEntrySchema,
+} from '../../../../protocol/account/entries.js';
+import { anyJsonSchema } from '../../../../protocol/account/kind.js';
 import { payloads } from '../account/arbitraries.js';
 
 describe('a field of an entry that takes any JSON', () => {
   it.each([undefined, Number.NaN, Number.POSITIVE_INFINITY, 1n, new Date(0), new Map(), () => 1, new Array(1)])(
     'refuses %s, at any depth',
     (value) => {
-      expect([value, [value], { a: { b: value } }].map((one) => json.safeParse(one).success)).toEqual([
+      expect([value, [value], { a: { b: value } }].map((one) => anyJsonSchema.safeParse(one).success)).toEqual([
         false,
         false,
         false,
@@ -18,13 +23,13 @@ describe('a field of an entry that takes any JSON', () => {
 
   it('folds a copy without the field that an assignment would obey', () => {
     const metadata = JSON.parse('{"a":[{"__proto__":{"x":1},"constructor":null}],"b":-1.5}');
-    const [patch] = patchesOf('dataset.updated', { id: '0'.repeat(16), metadata });
+    const [patch] = entryToPatches('dataset.updated', { id: '0'.repeat(16), metadata });
     expect(JSON.stringify(patch?.keys)).toBe('{"metadata":{"a":[{"constructor":null}],"b":-1.5}}');
     expect(patch?.keys?.metadata?.a).not.toBe(metadata.a);
   });
 
   it('does not look into that field, as nodes of version 0.1.0 do not', () => {
-    expect(json.parse(JSON.parse('{"a":{"__proto__":1e999}}'))).toEqual({ a: {} });
+    expect(anyJsonSchema.parse(JSON.parse('{"a":{"__proto__":1e999}}'))).toEqual({ a: {} });
   });
 });
 
@@ -37,7 +42,7 @@ describe('a compiled schema', () => {
         const field = fields[at % fields.length] ?? '';
         for (const change of [{}, { [field]: other }, { [field]: undefined }, { unknown: other }]) {
           const text = JSON.stringify({ ...payload, ...change });
-          const [plain, compiled] = [entrySchemas[type], compiledSchemaOf(type)].map((schema) =>
+          const [plain, compiled] = [entrySchemas[type], getCompiledEntrySchema(type)].map((schema) =>
             JSON.stringify(schema.safeParse(JSON.parse(text)).data),
           );
           expect(compiled, `${type} ${text}`).toBe(plain);

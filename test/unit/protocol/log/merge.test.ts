@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
-import type { Patch, StoredRecord } from '../../../../protocol/account/patch.js';
-import { mergePatch, toPlain } from '../../../../protocol/log/merge.js';
+import type { RecordPatch, StoredRecord } from '../../../../protocol/account/patch.js';
+import { mergePatch, toPlainRecord } from '../../../../protocol/log/merge.js';
 
 const field = fc.constantFrom('a', 'b', '__proto__', 'constructor');
 const value = fc.oneof(fc.constantFrom<JsonValue>(1, 2, 'x', null, true), fc.constant<JsonValue>({ deep: [1] }));
@@ -15,7 +15,7 @@ const ranked = fc
   .map((one) => ({ ...one, variant: one.value === true ? undefined : typeof one.value }));
 
 /** Stamps from a pool so small that different patches share one: a broken writer must not part the nodes. */
-const patch: fc.Arbitrary<[Patch, string]> = fc.tuple(
+const patch: fc.Arbitrary<[RecordPatch, string]> = fc.tuple(
   fc.record(
     {
       kind: fc.constant('thing'),
@@ -27,11 +27,11 @@ const patch: fc.Arbitrary<[Patch, string]> = fc.tuple(
       best: fc.dictionary(field, ranked, { maxKeys: 2 }),
     },
     { requiredKeys: ['kind', 'id'] },
-  ) as fc.Arbitrary<Patch>,
+  ) as fc.Arbitrary<RecordPatch>,
   fc.constantFrom('s1', 's2', 's3'),
 );
 
-const mergeAll = (patches: [Patch, string][]) =>
+const mergeAll = (patches: [RecordPatch, string][]) =>
   patches.reduce<StoredRecord | undefined>((record, [next, stamp]) => mergePatch(record, next, stamp), undefined);
 
 describe('merging patches', () => {
@@ -72,7 +72,7 @@ describe('merging patches', () => {
       { kind: 'thing', id: '1', creates: true, last: hostile, keys: { k: hostile } },
       's1',
     );
-    const plain = toPlain(merged) as JsonObject;
+    const plain = toPlainRecord(merged) as JsonObject;
     expect(plain.polluted).toBeUndefined();
     expect(({} as JsonObject).polluted).toBeUndefined();
     expect(Object.getPrototypeOf(plain.k ?? {})).toBe(Object.prototype);

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { Draft, JsonObject, SegmentKey } from '../../../../protocol/account/entry.js';
-import { HYBRID_MS_MAX, hybridTime } from '../../../../protocol/log/hybrid-clock.js';
-import { entryKey, LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import type { DraftEntry, JsonObject, SegmentKey } from '../../../../protocol/account/entry.js';
+import { formatHybridTime, HYBRID_CLOCK_MS_MAX } from '../../../../protocol/log/hybrid-clock.js';
+import { getEntryStoreKey, LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import {
-  chainHash,
   encodeEntry,
-  headerHash,
-  payloadBytes,
+  encodeEntryPayload,
+  extendChainHash,
+  hashSegmentHeader,
+  type SegmentEntryBatch,
   type SegmentHead,
-  type SegmentRun,
   toHex,
 } from '../../../../protocol/log/segment.js';
-import { canonicalView } from '../../../../protocol/log/view.js';
+import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import {
   ACCOUNT,
@@ -46,28 +46,30 @@ const KEY: SegmentKey = { account: ACCOUNT, epoch: 1, writer: 'eeeeeeeeeeeeeeee'
 /** A run as a foreign writer would make it, whatever it holds. */
 function forge(
   entries: Forged[],
-  options: { key?: SegmentKey; node?: string; base?: SegmentRun['base'] } = {},
-): SegmentRun {
+  options: { key?: SegmentKey; node?: string; base?: SegmentEntryBatch['base'] } = {},
+): SegmentEntryBatch {
   const key = options.key ?? KEY;
   const node = options.node ?? 'node-e';
   const lease = leaseToken(key.account, key.epoch, node);
   const base = options.base ?? {};
-  let hash = headerHash({ key, lease, base });
+  let hash = hashSegmentHeader({ key, lease, base });
   const list = entries.map((entry, index) => {
     const bytes =
       entry.bytes ??
       encodeEntry(
         {
           seq: entry.seq ?? index + 1,
-          time: entry.time ?? hybridTime(1_760_000_000_000 + index, 0),
+          time: entry.time ?? formatHybridTime(1_760_000_000_000 + index, 0),
           type: entry.type ?? 'history.created',
           version: 1,
         },
         typeof entry.payload === 'string'
           ? Buffer.from(entry.payload)
-          : payloadBytes((entry.payload ?? { id: hex(index + 1), name: `h${index}`, createdAt: 1 }) as JsonObject),
+          : encodeEntryPayload(
+              (entry.payload ?? { id: hex(index + 1), name: `h${index}`, createdAt: 1 }) as JsonObject,
+            ),
       );
-    hash = chainHash(hash, bytes);
+    hash = extendChainHash(hash, bytes);
     return bytes;
   });
   const head: SegmentHead = { ...key, seq: list.length, hash: toHex(hash) };
@@ -82,7 +84,7 @@ async function pair(): Promise<{ from: TestLog; to: TestLog; key: SegmentKey }> 
   return { from, to, key: { account: ACCOUNT, epoch: 1, writer: from.log.writer } };
 }
 
-async function read(test: TestLog, key: SegmentKey, from = 1, maxBytes = 1_000_000): Promise<SegmentRun> {
+async function read(test: TestLog, key: SegmentKey, from = 1, maxBytes = 1_000_000): Promise<SegmentEntryBatch> {
   const run = await test.log.read(key, from, maxBytes);
   if (!run) throw new Error('nothing there');
   return run;
@@ -98,12 +100,12 @@ describe('taking entries from a peer', () => {
     const run = await read(from, key);
     expect(await to.log.receive(run)).toEqual(Object.values(await from.log.vector(ACCOUNT))[0]);
     expect(told).toEqual([[3, false]]);
-    expect(canonicalView(await to.log.view(ACCOUNT))).toBe(canonicalView(await from.log.view(ACCOUNT)));
+    expect(viewToCanonicalJson(await to.log.view(ACCOUNT))).toBe(viewToCanonicalJson(await from.log.view(ACCOUNT)));
     // What others wrote is not in this process's journal.
     expect(await to.log.writers()).toEqual([]);
     await to.close();
     const again = await openTestLog({ node: 'node-b', folder: to.folder });
-    expect(canonicalView(await again.log.view(ACCOUNT))).toBe(canonicalView(await from.log.view(ACCOUNT)));
+    expect(viewToCanonicalJson(await again.log.view(ACCOUNT))).toBe(viewToCanonicalJson(await from.log.view(ACCOUNT)));
     expect(await again.log.vector(ACCOUNT)).toEqual(await from.log.vector(ACCOUNT));
   });
 
@@ -149,10 +151,14 @@ describe('taking entries from a peer', () => {
         {
           type: 'history.updated',
           payload: { id: HISTORY, name: 'from elsewhere' },
-          time: hybridTime(HYBRID_MS_MAX, 0),
+          time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 0),
         },
-        { type: 'dataset.purged', payload: { id: hex(1) }, time: hybridTime(HYBRID_MS_MAX, 1) },
-        { type: 'item.hid', payload: { id: hex(1), kind: 'dataset', hid: 8 }, time: hybridTime(HYBRID_MS_MAX, 2) },
+        { type: 'dataset.purged', payload: { id: hex(1) }, time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 1) },
+        {
+          type: 'item.hid',
+          payload: { id: hex(1), kind: 'dataset', hid: 8 },
+          time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 2),
+        },
       ]),
     );
     const view = await to.log.view(ACCOUNT);
@@ -169,10 +175,12 @@ describe('taking entries from a peer', () => {
     const warnings: object[] = [];
     const logger: Logger = { ...silentLogger, warn: (data) => warnings.push(data) };
     const to = await openTestLog({ node: 'node-b', logger });
-    await to.log.receive(forge([{ payload: { id: HISTORY, name: 'x', createdAt: 1 }, time: hybridTime(4e12, 5) }]));
+    await to.log.receive(
+      forge([{ payload: { id: HISTORY, name: 'x', createdAt: 1 }, time: formatHybridTime(4e12, 5) }]),
+    );
     expect(warnings).toMatchObject([{ aheadMs: 4e12 - to.clock.ms }]);
     const { entries, view } = await to.log.append(ACCOUNT, () => [historyRenamed('y')]);
-    expect(entries[0]?.time).toBe(hybridTime(4e12, 6));
+    expect(entries[0]?.time).toBe(formatHybridTime(4e12, 6));
     expect(view.get('history', HISTORY)?.name).toBe('y');
     // The apply time is shown to people: it stays near this clock.
     expect(view.changedAt(HISTORY)).toBeLessThan(to.clock.ms + 1000);
@@ -183,7 +191,7 @@ describe('taking entries from a peer', () => {
     const to = await openTestLog({ node: 'node-b', logger: { ...silentLogger, warn: (data) => warnings.push(data) } });
     let writer = 0;
     const ahead = (node: string) =>
-      to.log.receive(forge([{ time: hybridTime(4e12, 0) }], { node, key: { ...KEY, writer: hex(++writer) } }));
+      to.log.receive(forge([{ time: formatHybridTime(4e12, 0) }], { node, key: { ...KEY, writer: hex(++writer) } }));
     for (const node of ['node-x', 'node-x', 'node-y', 'node-x']) await ahead(node);
     expect(warnings).toMatchObject([{ node: 'node-x' }, { node: 'node-y' }]);
     to.clock.ms += 3600_000;
@@ -194,7 +202,7 @@ describe('taking entries from a peer', () => {
   it('bumps history and item, and everything a job’s outcome decides', async () => {
     const { from, to, key } = await pair();
     const job = hex(0x70b);
-    const drafts: Draft[] = [
+    const drafts: DraftEntry[] = [
       {
         type: 'job.submitted',
         payload: {
@@ -249,13 +257,13 @@ describe('taking entries from a peer', () => {
   });
 
   describe('refuses and stores nothing of', () => {
-    async function refused(to: TestLog, run: SegmentRun, code: string, message: RegExp): Promise<unknown> {
+    async function refused(to: TestLog, run: SegmentEntryBatch, code: string, message: RegExp): Promise<unknown> {
       const rows = async () => {
         const all: string[] = [];
         for (const ns of Object.values(LOG_NAMESPACE)) {
           for (const [key] of await collect(to.store.iterate(ns))) all.push(ns + key);
         }
-        return [all, canonicalView(await to.log.view(ACCOUNT))];
+        return [all, viewToCanonicalJson(await to.log.view(ACCOUNT))];
       };
       const before = await rows();
       const error = await to.log.receive(run).catch((caught: unknown) => caught);
@@ -337,7 +345,7 @@ describe('taking entries from a peer', () => {
 
     it('entries that are unreadable, misnumbered, not later than the one before, or past all time', async () => {
       const { to } = await pair();
-      const time = hybridTime(1_760_000_000_000, 0);
+      const time = formatHybridTime(1_760_000_000_000, 0);
       const cases: [Forged[], RegExp][] = [
         [[{ bytes: Buffer.from('nonsense') }], /entry 1 cannot be read/],
         [[{ payload: [] as object }], /payload is no object/],
@@ -376,7 +384,7 @@ describe('taking entries from a peer', () => {
       await relay.log.receive(await read(from, key, index + 1));
     }
     const text = Object.keys(await from.log.vector(ACCOUNT))[0] as string;
-    const heads = await collect(relay.store.iterate(LOG_NAMESPACE.head, { gte: entryKey(text, 0) }));
+    const heads = await collect(relay.store.iterate(LOG_NAMESPACE.head, { gte: getEntryStoreKey(text, 0) }));
     expect(heads.length).toBeLessThan(10);
     let steps = 0;
     for (let next = 1; next <= 60; steps++) {
@@ -448,7 +456,7 @@ describe('two logs that exchange runs', () => {
         await copy(logs[0].log, logs[1].log, account);
         await copy(logs[1].log, logs[0].log, account);
         const [a, b] = await Promise.all(logs.map(({ log }) => log.view(account)));
-        expect(canonicalView(a as never)).toBe(canonicalView(b as never));
+        expect(viewToCanonicalJson(a as never)).toBe(viewToCanonicalJson(b as never));
         expect(await logs[0].log.vector(account)).toEqual(await logs[1].log.vector(account));
       }),
       { numRuns: 40 },

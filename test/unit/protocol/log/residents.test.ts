@@ -1,7 +1,7 @@
 /** Who stays in memory when not all accounts fit. */
 import { expect, it } from 'vitest';
 import type { AccountState } from '../../../../protocol/log/account-state.js';
-import { Residents } from '../../../../protocol/log/residents.js';
+import { AccountEvictionPolicy } from '../../../../protocol/log/residents.js';
 import { manualClock } from '../../../fixtures/protocol/log/fixture.js';
 
 const BOUND = 1000;
@@ -11,7 +11,7 @@ function memory() {
   const clock = manualClock();
   const loads: string[] = [];
   const read = new Map<string, number>();
-  const residents = new Residents(
+  const residents = new AccountEvictionPolicy(
     { clock, onEvicted: ({ account }) => read.delete(account) },
     { viewRecordsMax: BOUND },
   );

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { directoryErrors } from '../../../../protocol/calls/directory-errors.js';
 import type { LeaseSource } from '../../../../protocol/log/account-log.js';
-import { LogExchange, serveLog } from '../../../../protocol/log/exchange.js';
-import { whyNotOrigin } from '../../../../protocol/log/origin.js';
-import { createSegmentTrust } from '../../../../protocol/log/segment-trust.js';
+import { LogExchangeClient, serveAccountLogProtocol } from '../../../../protocol/log/exchange.js';
+import { findAccountOriginProblem } from '../../../../protocol/log/origin.js';
+import { createSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
-import { canonicalView } from '../../../../protocol/log/view.js';
+import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
@@ -31,7 +31,7 @@ describe('the log on real keys', () => {
 
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
-  const trustOf = (signer: NodeKey) => createSegmentTrust({ signer, coordinator: () => coordinator.peerId });
+  const trustOf = (signer: NodeKey) => createSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
   const lease = (signer: NodeKey, node: NodeKey, epoch: number, account = ACCOUNT) =>
     issueLease(signer, { account, epoch, node: node.peerId }, clock.now());
 
@@ -52,7 +52,7 @@ describe('the log on real keys', () => {
     const run = await from.log.read({ account: ACCOUNT, epoch: 3, writer: from.log.writer }, 1, 1000);
     if (!run) throw new Error('nothing to read');
     await to.log.receive(run);
-    expect(canonicalView(await to.log.view(ACCOUNT))).toBe(canonicalView(await from.log.view(ACCOUNT)));
+    expect(viewToCanonicalJson(await to.log.view(ACCOUNT))).toBe(viewToCanonicalJson(await from.log.view(ACCOUNT)));
     const [signed, signature] = [run.head.slice(0, -10), run.head.slice(-10)];
     const forged = signed + (signature.startsWith('A') ? 'B' : 'A') + signature.slice(1);
     await expect(to.log.receive({ ...run, head: forged })).rejects.toMatchObject({ code: 'log/untrusted' });
@@ -74,7 +74,7 @@ describe('the log on real keys', () => {
   it('takes epoch 0 from nobody but the node that made the account, once that is known', async () => {
     const [a, b] = nodes;
     const origin = (account: string) => (account === ACCOUNT ? a.peerId : undefined);
-    const trust = createSegmentTrust({ signer: b, coordinator: () => coordinator.peerId, origin });
+    const trust = createSegmentAuthenticator({ signer: b, coordinator: () => coordinator.peerId, origin });
     const key = (epoch: number, account = ACCOUNT) => ({ account, epoch, writer: hex(1) });
     expect(trust.checkLease(lease(a, a, 0), key(0))).toEqual({ node: a.peerId });
     expect(() => trust.checkLease(lease(b, b, 0), key(0))).toThrow(/another node than made/);
@@ -90,7 +90,7 @@ describe('the log on real keys', () => {
     const asked: unknown[] = [];
     let origin = b.peerId;
     let isAway = false;
-    await serveLog({
+    await serveAccountLogProtocol({
       host: network.host('to'),
       log: to.log,
       store: to.store,
@@ -103,11 +103,11 @@ describe('the log on real keys', () => {
         mayStore: async (peer, { account, node }) => {
           asked.push([peer, account]);
           if (isAway) throw directoryErrors('away');
-          return whyNotOrigin({ node, pusher: peer }, { origin });
+          return findAccountOriginProblem({ node, pusher: peer }, { origin });
         },
       },
     });
-    const exchange = new LogExchange({ host: network.host('from'), log: from.log });
+    const exchange = new LogExchangeClient({ host: network.host('from'), log: from.log });
     const push = async () => {
       const run = await from.log.read({ account: ACCOUNT, epoch: 0, writer: from.log.writer }, 1, 10_000);
       if (!run) throw new Error('nothing to read');
@@ -149,7 +149,7 @@ describe('the log on real keys', () => {
     const taker = await open(b, { current: () => undefined });
     await forger.log.append(ACCOUNT, () => [historyCreated()]);
     const network = new MemoryNetwork();
-    await serveLog({
+    await serveAccountLogProtocol({
       host: network.host('holder'),
       log: forger.log,
       store: forger.store,
@@ -159,10 +159,10 @@ describe('the log on real keys', () => {
       policy: { mayRead: () => undefined, mayPush: () => undefined },
     });
     let origin = b.peerId;
-    const exchange = new LogExchange({
+    const exchange = new LogExchangeClient({
       host: network.host('taker'),
       log: taker.log,
-      mayStore: async ({ node }) => whyNotOrigin({ node, pusher: b.peerId }, { origin }),
+      mayStore: async ({ node }) => findAccountOriginProblem({ node, pusher: b.peerId }, { origin }),
     });
     const { signal } = new AbortController();
     await expect(exchange.pull('holder', ACCOUNT, signal)).rejects.toMatchObject({ code: 'log/untrusted' });
@@ -174,7 +174,7 @@ describe('the log on real keys', () => {
   });
 
   it('counts what a node pushes of its own while nobody has claimed the account', () => {
-    const why = (node: string, origin?: { origin?: string }) => whyNotOrigin({ node, pusher: 'a' }, origin);
+    const why = (node: string, origin?: { origin?: string }) => findAccountOriginProblem({ node, pusher: 'a' }, origin);
     expect([why('a'), why('a', { origin: 'a' }), why('b', { origin: 'b' }), why('b', {})]).toEqual(
       Array(4).fill(undefined),
     );

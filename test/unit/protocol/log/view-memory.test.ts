@@ -1,8 +1,8 @@
 /** A view with more records than it may keep in memory forgets those that are on the disk, and only those. */
 import { describe, expect, it } from 'vitest';
 import type { StoredRecord } from '../../../../protocol/account/patch.js';
-import { Outlines } from '../../../../protocol/log/outline.js';
-import { FoldedView } from '../../../../protocol/log/view.js';
+import { RecordIndex } from '../../../../protocol/log/record-index.js';
+import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { ACCOUNT, hex } from '../../../fixtures/protocol/log/fixture.js';
 
 const RECORDS_MAX = 3;
@@ -12,7 +12,11 @@ const OLD = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
 function smallView() {
   const disk = new Map<string, StoredRecord>();
   const read = (_kind: string, id: string) => disk.get(id) ?? expect.unreachable(`${id} is not on the disk`);
-  const view = FoldedView.stored(ACCOUNT, { outlines: new Outlines(), times: new Map(), read }, RECORDS_MAX);
+  const view = MaterialisedAccountView.stored(
+    ACCOUNT,
+    { outlines: new RecordIndex(), times: new Map(), read },
+    RECORDS_MAX,
+  );
   const changed: StoredRecord[] = [];
   let time = 0;
   const rename = (number: number, name: string) => {

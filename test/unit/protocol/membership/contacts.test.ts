@@ -1,8 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { type Candidate, CONTACTS, chooseContacts } from '../../../../protocol/membership/contacts.js';
+import {
+  chooseGossipContacts,
+  GOSSIP_CONTACT_COUNT,
+  type GossipContactCandidate,
+} from '../../../../protocol/membership/contacts.js';
 
 /** Names as random as PeerIds are. */
-function members(count: number, change: (index: number) => Partial<Candidate> = () => ({})): Candidate[] {
+function members(
+  count: number,
+  change: (index: number) => Partial<GossipContactCandidate> = () => ({}),
+): GossipContactCandidate[] {
   let seed = 7;
   const letter = () => {
     seed = (Math.imul(seed, 1_103_515_245) + 12_345) & 0x7fffffff;
@@ -16,14 +23,14 @@ function members(count: number, change: (index: number) => Partial<Candidate> = 
   }));
 }
 
-const chosenBy = (all: readonly Candidate[]) =>
-  new Map(all.map((member) => [member.peer, new Set(chooseContacts(member, all))]));
+const chosenBy = (all: readonly GossipContactCandidate[]) =>
+  new Map(all.map((member) => [member.peer, new Set(chooseGossipContacts(member, all))]));
 
 describe('contacts', () => {
   it('are everybody in a network of up to fifty others, well or not', () => {
-    const all = members(CONTACTS + 1, (index) => ({ isWell: index % 2 === 0 }));
+    const all = members(GOSSIP_CONTACT_COUNT + 1, (index) => ({ isWell: index % 2 === 0 }));
     for (const [peer, contacts] of chosenBy(all)) {
-      expect(contacts.size).toBe(CONTACTS);
+      expect(contacts.size).toBe(GOSSIP_CONTACT_COUNT);
       expect(contacts.has(peer)).toBe(false);
     }
   });
@@ -34,15 +41,15 @@ describe('contacts', () => {
     const takenBy = new Map(all.map(({ peer }) => [peer, 0]));
     let mutual = 0;
     for (const [peer, contacts] of chosen) {
-      expect(contacts.size).toBe(CONTACTS);
+      expect(contacts.size).toBe(GOSSIP_CONTACT_COUNT);
       for (const contact of contacts) {
         takenBy.set(contact, (takenBy.get(contact) ?? 0) + 1);
         if (chosen.get(contact)?.has(peer)) mutual += 1;
       }
     }
-    expect(mutual).toBeGreaterThan(0.8 * 1000 * CONTACTS);
-    expect(Math.max(...takenBy.values())).toBeLessThan(2 * CONTACTS);
-    expect(Math.min(...takenBy.values())).toBeGreaterThan(CONTACTS / 3);
+    expect(mutual).toBeGreaterThan(0.8 * 1000 * GOSSIP_CONTACT_COUNT);
+    expect(Math.max(...takenBy.values())).toBeLessThan(2 * GOSSIP_CONTACT_COUNT);
+    expect(Math.min(...takenBy.values())).toBeGreaterThan(GOSSIP_CONTACT_COUNT / 3);
     let reached = new Set([all[0]?.peer as string]);
     for (let step = 0; step < 3; step++) {
       reached = new Set([...reached].flatMap((peer) => [peer, ...(chosen.get(peer) ?? [])]));
@@ -53,32 +60,34 @@ describe('contacts', () => {
   it('stay where they are when somebody comes or goes', () => {
     const all = members(400);
     for (const self of all.slice(0, 50)) {
-      const after = new Set(chooseContacts(self, all));
-      const lost = chooseContacts(self, all.slice(0, 399)).filter((contact) => !after.has(contact));
+      const after = new Set(chooseGossipContacts(self, all));
+      const lost = chooseGossipContacts(self, all.slice(0, 399)).filter((contact) => !after.has(contact));
       expect(lost.length).toBeLessThanOrEqual(1);
     }
   });
 
   it('that are not well are still tried, and others stand in for them', () => {
     const all = members(400);
-    const self = all[0] as Candidate;
-    const before = chooseContacts(self, all);
+    const self = all[0] as GossipContactCandidate;
+    const before = chooseGossipContacts(self, all);
     const [silent] = before;
-    const after = chooseContacts(
+    const after = chooseGossipContacts(
       self,
       all.map((member) => (member.peer === silent ? { ...member, isWell: false } : member)),
     );
-    expect(after.slice(0, CONTACTS)).toEqual(before);
-    expect(after).toHaveLength(CONTACTS + 1);
+    expect(after.slice(0, GOSSIP_CONTACT_COUNT)).toEqual(before);
+    expect(after).toHaveLength(GOSSIP_CONTACT_COUNT + 1);
     // Of a network in ruins not everybody is dialled all the time.
     const ruins = all.map((member) => ({ ...member, isWell: false }));
-    expect(chooseContacts(self, ruins)).toHaveLength(2 * CONTACTS);
+    expect(chooseGossipContacts(self, ruins)).toHaveLength(2 * GOSSIP_CONTACT_COUNT);
   });
 
   it('are not all of one institution, however many nodes it has', () => {
     const all = members(1000, (index) => ({ domain: index < 980 ? 'Uppsala' : `institution ${index}` }));
     const domains = new Map(all.map(({ peer, domain }) => [peer, domain]));
-    const outside = chooseContacts(all[0] as Candidate, all).filter((peer) => domains.get(peer) !== 'Uppsala');
+    const outside = chooseGossipContacts(all[0] as GossipContactCandidate, all).filter(
+      (peer) => domains.get(peer) !== 'Uppsala',
+    );
     expect(outside.length).toBeGreaterThanOrEqual(10);
   });
 });

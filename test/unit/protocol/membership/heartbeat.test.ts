@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
-  type Digest,
-  decodeDigest,
-  encodeDigest,
+  decodeHeartbeat,
+  encodeHeartbeat,
+  type GossipHeartbeat,
   gossipIntervalMs,
   heartbeatTopic,
-  isNewer,
-  judgeDigest,
+  isNewerHeartbeat,
+  validateHeartbeat,
 } from '../../../../protocol/membership/heartbeat.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { CLOCK_SKEW_MAX_MS, DIGEST_BYTES_MAX } from '../../../../protocol/wire/limits.js';
+import { CLOCK_SKEW_MAX_MS, HEARTBEAT_DIGEST_BYTES_MAX } from '../../../../protocol/wire/limits.js';
 
 const NOW = Date.UTC(2026, 2, 1);
 let peer: string;
@@ -21,7 +21,7 @@ beforeAll(async () => {
   other = (await NodeKey.generate()).peerId;
 });
 
-const digest = (change: Partial<Digest> = {}): Digest => ({
+const digest = (change: Partial<GossipHeartbeat> = {}): GossipHeartbeat => ({
   peerId: peer,
   boot: 3,
   sequence: 10,
@@ -41,25 +41,25 @@ const digest = (change: Partial<Digest> = {}): Digest => ({
 
 describe('a heartbeat’s digest', () => {
   it('comes out as it went in, within 2 KiB even at its largest', () => {
-    expect(decodeDigest(encodeDigest(digest()))).toEqual(digest());
+    expect(decodeHeartbeat(encodeHeartbeat(digest()))).toEqual(digest());
     const large = digest({
       publicUrl: `https://${'a'.repeat(60)}.org/${'b'.repeat(200)}`,
       version: 'v'.repeat(40),
       freeBytes: Number.MAX_SAFE_INTEGER,
       location: { lat: -89.123456789012, lon: -179.123456789012 },
     });
-    expect(encodeDigest(large).byteLength).toBeLessThan(DIGEST_BYTES_MAX);
-    expect(decodeDigest(encodeDigest(large))).toEqual(large);
+    expect(encodeHeartbeat(large).byteLength).toBeLessThan(HEARTBEAT_DIGEST_BYTES_MAX);
+    expect(decodeHeartbeat(encodeHeartbeat(large))).toEqual(large);
   });
 
   it('that is cut, changed or made up gets an error and nothing else', () => {
-    const good = encodeDigest(digest());
+    const good = encodeHeartbeat(digest());
     for (let length = 0; length < good.byteLength; length++) {
-      expect(() => decodeDigest(good.subarray(0, length))).toThrow(
+      expect(() => decodeHeartbeat(good.subarray(0, length))).toThrow(
         expect.objectContaining({ code: 'membership/malformed-digest' }),
       );
     }
-    expect(() => decodeDigest(Buffer.alloc(DIGEST_BYTES_MAX + 1, 32))).toThrow(/bytes/);
+    expect(() => decodeHeartbeat(Buffer.alloc(HEARTBEAT_DIGEST_BYTES_MAX + 1, 32))).toThrow(/bytes/);
     fc.assert(
       fc.property(
         fc.oneof(
@@ -67,20 +67,22 @@ describe('a heartbeat’s digest', () => {
           fc.json().map((text) => Buffer.from(text)),
         ),
         (bytes) => {
-          expect(() => decodeDigest(bytes)).toThrow(expect.objectContaining({ code: 'membership/malformed-digest' }));
+          expect(() => decodeHeartbeat(bytes)).toThrow(
+            expect.objectContaining({ code: 'membership/malformed-digest' }),
+          );
         },
       ),
     );
     for (const change of [{ boot: -1 }, { state: 'asleep' }, { publicUrl: 'ftp://x' }, { peerId: 'me' }]) {
-      expect(() => encodeDigest(digest(change as Partial<Digest>))).toThrow();
+      expect(() => encodeHeartbeat(digest(change as Partial<GossipHeartbeat>))).toThrow();
     }
   });
 
   it('is newer by boot first, then by sequence', () => {
-    expect(isNewer({ boot: 2, sequence: 0 }, { boot: 1, sequence: 99 })).toBe(true);
-    expect(isNewer({ boot: 1, sequence: 1 }, { boot: 1, sequence: 1 })).toBe(false);
-    expect(isNewer({ boot: 1, sequence: 2 }, { boot: 1, sequence: 1 })).toBe(true);
-    expect(isNewer({ boot: 1, sequence: 9 }, { boot: 2, sequence: 1 })).toBe(false);
+    expect(isNewerHeartbeat({ boot: 2, sequence: 0 }, { boot: 1, sequence: 99 })).toBe(true);
+    expect(isNewerHeartbeat({ boot: 1, sequence: 1 }, { boot: 1, sequence: 1 })).toBe(false);
+    expect(isNewerHeartbeat({ boot: 1, sequence: 2 }, { boot: 1, sequence: 1 })).toBe(true);
+    expect(isNewerHeartbeat({ boot: 1, sequence: 9 }, { boot: 2, sequence: 1 })).toBe(false);
   });
 
   it('is gossiped each 2 s up to 50 members, and more seldom beyond', () => {
@@ -90,14 +92,14 @@ describe('a heartbeat’s digest', () => {
 
   it('is accepted from a member who speaks for itself, and else ignored or rejected with a reason', () => {
     const known = { admits: (who: string) => who === peer, last: () => undefined, now: NOW };
-    const bytes = encodeDigest(digest());
-    expect(judgeDigest(peer, bytes, known)).toEqual({ verdict: 'accept', digest: digest() });
-    expect(judgeDigest(other, bytes, known)).toMatchObject({ verdict: 'ignore', reason: 'not a member' });
-    expect(judgeDigest(other, bytes, { ...known, admits: () => true })).toMatchObject({ verdict: 'reject' });
-    expect(judgeDigest(peer, Buffer.from('{}'), known)).toMatchObject({ verdict: 'reject' });
-    const late = encodeDigest(digest({ sentAt: NOW - CLOCK_SKEW_MAX_MS - 1 }));
-    expect(judgeDigest(peer, late, known)).toMatchObject({ verdict: 'ignore', reason: 'its clock is off' });
+    const bytes = encodeHeartbeat(digest());
+    expect(validateHeartbeat(peer, bytes, known)).toEqual({ verdict: 'accept', digest: digest() });
+    expect(validateHeartbeat(other, bytes, known)).toMatchObject({ verdict: 'ignore', reason: 'not a member' });
+    expect(validateHeartbeat(other, bytes, { ...known, admits: () => true })).toMatchObject({ verdict: 'reject' });
+    expect(validateHeartbeat(peer, Buffer.from('{}'), known)).toMatchObject({ verdict: 'reject' });
+    const late = encodeHeartbeat(digest({ sentAt: NOW - CLOCK_SKEW_MAX_MS - 1 }));
+    expect(validateHeartbeat(peer, late, known)).toMatchObject({ verdict: 'ignore', reason: 'its clock is off' });
     const seen = { ...known, last: () => ({ boot: 3, sequence: 10 }) };
-    expect(judgeDigest(peer, bytes, seen)).toMatchObject({ verdict: 'ignore', reason: 'not newer' });
+    expect(validateHeartbeat(peer, bytes, seen)).toMatchObject({ verdict: 'ignore', reason: 'not newer' });
   });
 });

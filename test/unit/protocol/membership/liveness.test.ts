@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { Digest } from '../../../../protocol/membership/heartbeat.js';
+import type { GossipHeartbeat } from '../../../../protocol/membership/heartbeat.js';
 import {
-  judge,
+  assessLiveness,
+  createObserverHealth,
+  getLivenessTimeouts,
   type Liveness,
-  newObserver,
-  observerTick,
-  peerParameters,
+  updateObserverHealth,
 } from '../../../../protocol/membership/liveness.js';
 import { type PeerChange, PeerTable } from '../../../../protocol/membership/peer-table.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -14,14 +14,14 @@ import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { HandClock } from '../../../fixtures/protocol/wire/fixture.js';
 
 const TICK = 500;
-const well = newObserver(0);
+const well = createObserverHealth(0);
 let peers: string[];
 
 beforeAll(async () => {
   peers = await Promise.all(Array.from({ length: 6 }, async () => (await NodeKey.generate()).peerId));
 });
 
-const digest = (peerId: string, sequence: number, change: Partial<Digest> = {}): Digest => ({
+const digest = (peerId: string, sequence: number, change: Partial<GossipHeartbeat> = {}): GossipHeartbeat => ({
   peerId,
   boot: 1,
   sequence,
@@ -42,7 +42,7 @@ const digest = (peerId: string, sequence: number, change: Partial<Digest> = {}):
 describe('the failure detector', () => {
   it('goes from alive to suspect to dead with silence alone, and says how long', () => {
     const parameters = { timeoutMs: 8000, suspicionMs: 8000 };
-    const at = (ms: number) => judge(0, ms, parameters, well);
+    const at = (ms: number) => assessLiveness(0, ms, parameters, well);
     expect(at(7999).liveness).toBe('alive');
     expect(at(8000)).toEqual({ liveness: 'suspect', silentMs: 8000, reason: 'silent for 8.0 s, past 8.0 s' });
     expect(at(15_999).liveness).toBe('suspect');
@@ -50,7 +50,7 @@ describe('the failure detector', () => {
   });
 
   it('waits at least 5 s and at least four intervals', () => {
-    expect([2, 50, 100].map((n) => peerParameters(n).timeoutMs)).toEqual([8000, 8000, 16_000]);
+    expect([2, 50, 100].map((n) => getLivenessTimeouts(n).timeoutMs)).toEqual([8000, 8000, 16_000]);
   });
 
   it('never grows more hopeful with more silence, nor less with more of its own lateness', () => {
@@ -58,9 +58,9 @@ describe('the failure detector', () => {
     const times = fc.nat({ max: 200_000 });
     fc.assert(
       fc.property(times, times, fc.nat({ max: 8 }), times, (silence, more, score, lateAt) => {
-        const parameters = peerParameters(3);
+        const parameters = getLivenessTimeouts(3);
         const observer = { score, tickAt: 0, lateAt };
-        const rank = (ms: number, by = observer) => order.indexOf(judge(0, ms, parameters, by).liveness);
+        const rank = (ms: number, by = observer) => order.indexOf(assessLiveness(0, ms, parameters, by).liveness);
         expect(rank(silence + more)).toBeGreaterThanOrEqual(rank(silence));
         expect(rank(silence, { ...observer, score: score + 1 })).toBeLessThanOrEqual(rank(silence));
         expect(rank(silence, { ...observer, lateAt: lateAt + more })).toBeLessThanOrEqual(rank(silence));
@@ -69,19 +69,19 @@ describe('the failure detector', () => {
   });
 
   it('looks at its own timers first: late ones widen its patience, punctual ones restore it', () => {
-    let observer = newObserver(0);
-    observer = observerTick(observer, 500, TICK);
+    let observer = createObserverHealth(0);
+    observer = updateObserverHealth(observer, 500, TICK);
     expect(observer.score).toBe(0);
-    observer = observerTick(observer, 4000, TICK);
+    observer = updateObserverHealth(observer, 4000, TICK);
     expect(observer).toEqual({ score: 7, tickAt: 4000, lateAt: 4000 });
-    for (let i = 1; i <= 7; i++) observer = observerTick(observer, 4000 + i * TICK, TICK);
+    for (let i = 1; i <= 7; i++) observer = updateObserverHealth(observer, 4000 + i * TICK, TICK);
     expect(observer.score).toBe(0);
-    expect(observerTick(newObserver(0), 10 ** 7, TICK).score).toBe(8);
+    expect(updateObserverHealth(createObserverHealth(0), 10 ** 7, TICK).score).toBe(8);
   });
 
   it('of a process that slept for an hour accuses nobody', () => {
-    const observer = observerTick(newObserver(0), 3_600_000, TICK);
-    expect(judge(0, 3_600_000, peerParameters(3), observer)).toMatchObject({
+    const observer = updateObserverHealth(createObserverHealth(0), 3_600_000, TICK);
+    expect(assessLiveness(0, 3_600_000, getLivenessTimeouts(3), observer)).toMatchObject({
       liveness: 'alive',
       reason: expect.stringContaining('late itself'),
     });

@@ -1,16 +1,22 @@
 import { expect, it } from 'vitest';
 import {
-  intersection,
-  type NodeFacts,
-  type OwnerFacts,
-  whyNotHeld,
-  whyNotHosted,
-} from '../../../../protocol/placement/verdict.js';
+  findHostingRuleViolation,
+  findStorageRuleViolation,
+  intersectAllowLists,
+  type PlacementNodeInfo,
+  type PlacementOwnerInfo,
+} from '../../../../protocol/placement/decisions.js';
 
-const owner: OwnerFacts = { institution: 'Uppsala', maySendTo: null, isLocalOnly: false };
-const node: NodeFacts = { institution: 'Lyon', knowsRules: true, isOrigin: false, mayHoldFrom: null, hosts: null };
+const owner: PlacementOwnerInfo = { institution: 'Uppsala', maySendTo: null, isLocalOnly: false };
+const node: PlacementNodeInfo = {
+  institution: 'Lyon',
+  knowsRules: true,
+  isOrigin: false,
+  mayHoldFrom: null,
+  hosts: null,
+};
 
-it.each<[string, Partial<OwnerFacts>, Partial<NodeFacts>, boolean]>([
+it.each<[string, Partial<PlacementOwnerInfo>, Partial<PlacementNodeInfo>, boolean]>([
   ['an unrestricted account at an older node', {}, { knowsRules: false }, true],
   ['a restricted account at an allowed but older node', { maySendTo: ['Lyon'] }, { knowsRules: false }, false],
   [
@@ -39,12 +45,12 @@ it.each<[string, Partial<OwnerFacts>, Partial<NodeFacts>, boolean]>([
     true,
   ],
 ])('decides on %s', (_case, ofOwner, ofNode, isAllowed) => {
-  for (const whyNot of [whyNotHeld, whyNotHosted]) {
+  for (const whyNot of [findStorageRuleViolation, findHostingRuleViolation]) {
     expect(whyNot({ ...owner, ...ofOwner }, { ...node, ...ofNode }) === undefined).toBe(isAllowed);
   }
 });
 
 it('allows what all nodes of an institution allow', () => {
-  expect(intersection([['Lyon', 'Delft'], null, ['Delft', 'Porto']])).toEqual(['Delft']);
-  expect(intersection([null])).toBeNull();
+  expect(intersectAllowLists([['Lyon', 'Delft'], null, ['Delft', 'Porto']])).toEqual(['Delft']);
+  expect(intersectAllowLists([null])).toBeNull();
 });

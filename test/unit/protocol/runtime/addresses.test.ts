@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  clientAddress,
-  contains,
+  cidrContains,
   isLoopbackHost,
   parseAddress,
   parseCidr,
+  resolveClientAddress,
 } from '../../../../protocol/runtime/addresses.js';
 
 const ipv4 = fc.tuple(fc.nat(255), fc.nat(255), fc.nat(255), fc.nat(255)).map((parts) => parts.join('.'));
@@ -42,7 +42,7 @@ describe('addresses and ranges', () => {
     ['::1/128', '[::1]', true],
   ])('%s contains %s: %s', (cidr, address, expected) => {
     const parsed = parseAddress(address);
-    expect(parsed !== undefined && contains(parseCidr(cidr), parsed)).toBe(expected);
+    expect(parsed !== undefined && cidrContains(parseCidr(cidr), parsed)).toBe(expected);
   });
 
   it.each([
@@ -65,7 +65,7 @@ describe('addresses and ranges', () => {
       fc.property(fc.oneof(ipv4, ipv6), fc.nat(32), (address, prefix) => {
         const parsed = parseAddress(address);
         expect(parsed).toBeDefined();
-        expect(contains(parseCidr(`${address}/${prefix}`), parsed as NonNullable<typeof parsed>)).toBe(true);
+        expect(cidrContains(parseCidr(`${address}/${prefix}`), parsed as NonNullable<typeof parsed>)).toBe(true);
       }),
     );
   });
@@ -87,7 +87,7 @@ describe('addresses and ranges', () => {
     ['all are proxies', '127.0.0.1', '192.0.2.2, 192.0.2.1', ['127.0.0.0/8', '192.0.2.0/24'], '192.0.2.2'],
     ['rubbish ends the list', '127.0.0.1', 'unknown, 192.0.2.1', ['127.0.0.0/8', '192.0.2.0/24'], '192.0.2.1'],
   ])('believes X-Forwarded-For only as far as the proxies: %s', (_name, remote, header, trusted, expected) => {
-    expect(clientAddress(remote, header, trusted.map(parseCidr))).toBe(expected);
+    expect(resolveClientAddress(remote, header, trusted.map(parseCidr))).toBe(expected);
   });
 
   it('knows loopback by name and by number', () => {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { counted, inBytes, inTime } from '../../../../protocol/runtime/text/amounts.js';
+import { formatBytes, formatDuration, pluralise } from '../../../../protocol/runtime/text/amounts.js';
 
 it('sizes have at most three digits before the point, and the unit that fits', () => {
-  expect([0, 1, 999, 1000, 1500, 999_949, 999_951, 48_507_640, 2e12, 5e15, 5e18].map(inBytes)).toEqual([
+  expect([0, 1, 999, 1000, 1500, 999_949, 999_951, 48_507_640, 2e12, 5e15, 5e18].map(formatBytes)).toEqual([
     '0 B',
     '1 B',
     '999 B',
@@ -18,7 +18,7 @@ it('sizes have at most three digits before the point, and the unit that fits', (
 });
 
 it('lengths of time are never nothing', () => {
-  expect([0, 400, 89_000, 120_000, 5_399_000, 5_400_000].map(inTime)).toEqual([
+  expect([0, 400, 89_000, 120_000, 5_399_000, 5_400_000].map(formatDuration)).toEqual([
     '1 s',
     '1 s',
     '89 s',
@@ -29,6 +29,6 @@ it('lengths of time are never nothing', () => {
 });
 
 it('one of a thing is one thing', () => {
-  expect([0, 1, 2].map((n) => counted(n, 'dataset'))).toEqual(['0 datasets', '1 dataset', '2 datasets']);
-  expect([1, 3].map((n) => counted(n, 'copy', 'copies'))).toEqual(['1 copy', '3 copies']);
+  expect([0, 1, 2].map((n) => pluralise(n, 'dataset'))).toEqual(['0 datasets', '1 dataset', '2 datasets']);
+  expect([1, 3].map((n) => pluralise(n, 'copy', 'copies'))).toEqual(['1 copy', '3 copies']);
 });

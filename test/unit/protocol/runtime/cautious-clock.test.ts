@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { DAY_MS, judge, withPastTimes } from '../../../../protocol/deletion/verdict.js';
-import { HybridClock, hybridTime } from '../../../../protocol/log/hybrid-clock.js';
-import { JournalMarks } from '../../../../protocol/log/journal-marks.js';
-import { CautiousClock } from '../../../../protocol/runtime/cautious-clock.js';
+import { clampFutureTimestamps, DAY_MS, decideBlobDeletion } from '../../../../protocol/deletion/decision.js';
+import { formatHybridTime, HybridClock } from '../../../../protocol/log/hybrid-clock.js';
+import { JournalTimeIndex } from '../../../../protocol/log/journal-marks.js';
+import { JumpResistantClock } from '../../../../protocol/runtime/cautious-clock.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 
 const START = Date.UTC(2026, 0, 1);
@@ -11,10 +11,13 @@ const YEAR_MS = 365 * DAY_MS;
 function setUp() {
   const time = { elapsed: 0, wrongBy: 0 };
   const wall = { ...systemClock, now: () => START + time.elapsed + time.wrongBy, monotonic: () => time.elapsed };
-  const clock = new CautiousClock(wall);
+  const clock = new JumpResistantClock(wall);
   const verdict = (endedAt: number) => {
     const circumstances = { now: clock.now(), graceMs: 7 * DAY_MS, busySince: undefined, reports: [] };
-    return judge(withPastTimes({ isNeeded: false, endedAt, keptAt: endedAt }, clock), circumstances).may;
+    return decideBlobDeletion(
+      clampFutureTimestamps({ isNeeded: false, endedAt, keptAt: endedAt }, clock),
+      circumstances,
+    ).may;
   };
   return { time, clock, verdict };
 }
@@ -40,7 +43,7 @@ it('a purge that is dated next year gets one grace period from when it is first 
 
 it('the later of two concurrent changes wins in an account whose entries are dated next year', () => {
   const { time, clock } = setUp();
-  const open = () => new HybridClock({ clock }, hybridTime(START + YEAR_MS, 0), START);
+  const open = () => new HybridClock({ clock }, formatHybridTime(START + YEAR_MS, 0), START);
   const busy = open();
   time.elapsed += 1000;
   for (let count = 0; count < 10; count++) busy.tick();
@@ -49,7 +52,7 @@ it('the later of two concurrent changes wins in an account whose entries are dat
 });
 
 it('a change from a fast clock still needs its whole journal to be called safe', () => {
-  const marks = new JournalMarks();
+  const marks = new JournalTimeIndex();
   marks.add(START, 1);
   marks.add(START + YEAR_MS, 2);
   marks.rewind(START + 10);

@@ -4,19 +4,19 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { NODE_OPTIONS } from '../../../../node/options.js';
 import {
-  environmentName,
-  fromText,
+  defineOption,
   loadConfig,
-  option,
+  parseOptionText,
   renderConfig,
+  toEnvironmentVariableName,
 } from '../../../../protocol/runtime/config/config.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const specs = {
-  name: option(z.string(), 'nobody', 'A name.'),
-  'jobs.slots': option(z.number().int().min(1), 2, 'Slots.'),
-  'jobs.handlers': option(z.number().int(), 1, 'Handlers.'),
-  secretWord: option(z.string().nullable(), null, 'A secret.', { secret: true }),
+  name: defineOption(z.string(), 'nobody', 'A name.'),
+  'jobs.slots': defineOption(z.number().int().min(1), 2, 'Slots.'),
+  'jobs.handlers': defineOption(z.number().int(), 1, 'Handlers.'),
+  secretWord: defineOption(z.string().nullable(), null, 'A secret.', { secret: true }),
 } as const;
 const scratch = scratchFolder();
 afterAll(() => scratch.remove());
@@ -56,9 +56,9 @@ describe('configuration', () => {
   });
 
   it('does not take half of a broken text from the environment', () => {
-    const list = option(z.array(z.string()), [], 'Names.');
-    expect(fromText(list, '[a, b]')).toEqual(['a', 'b']);
-    expect(list.schema.safeParse(fromText(list, '[a, b')).success).toBe(false);
+    const list = defineOption(z.array(z.string()), [], 'Names.');
+    expect(parseOptionText(list, '[a, b]')).toEqual(['a', 'b']);
+    expect(list.schema.safeParse(parseOptionText(list, '[a, b')).success).toBe(false);
   });
 
   it('names the option and the source of a bad value', () => {
@@ -75,9 +75,9 @@ describe('configuration', () => {
   });
 
   it('reads texts from the environment as the option wants them', () => {
-    expect(fromText(specs['jobs.slots'], '7')).toBe(7);
-    expect(fromText(specs.name, '7')).toBe('7');
-    expect(environmentName('GALAXY_NODE_', 'masterApiKey')).toBe('GALAXY_NODE_MASTER_API_KEY');
+    expect(parseOptionText(specs['jobs.slots'], '7')).toBe(7);
+    expect(parseOptionText(specs.name, '7')).toBe('7');
+    expect(toEnvironmentVariableName('GALAXY_NODE_', 'masterApiKey')).toBe('GALAXY_NODE_MASTER_API_KEY');
   });
 
   it('writes every option with its documentation, never a secret', () => {

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { ConnectionRoom } from '../../../../protocol/runtime/http/connection-room.js';
-import { ROOM_LIMITS } from '../../../../protocol/runtime/http/web-connections.js';
+import { HttpConnectionLimiter } from '../../../../protocol/runtime/http/connection-limiter.js';
+import { DEFAULT_HTTP_CONNECTION_LIMITS } from '../../../../protocol/runtime/http/web-connections.js';
 
 it('1000 pages with six connections each fit, also from one address', () => {
-  const room = new ConnectionRoom<number>(ROOM_LIMITS);
+  const room = new HttpConnectionLimiter<number>(DEFAULT_HTTP_CONNECTION_LIMITS);
   expect(Array.from({ length: 6000 }, (_, n) => room.enter(n, 'class')).filter((one) => one !== undefined)).toEqual([]);
 });
 
 it('a client beyond its share gives up its own longest idle connection, and leaves the last quarter to others', () => {
-  const room = new ConnectionRoom<string>({ connectionsMax: 8, perClientMax: 2 });
+  const room = new HttpConnectionLimiter<string>({ connectionsMax: 8, perClientMax: 2 });
   room.enter('other', 'other');
   for (const name of ['a', 'b', 'c', 'd', 'e']) expect(room.enter(name, 'class')).toBeUndefined();
   room.requestBegan('a');
@@ -22,7 +22,7 @@ it('a client beyond its share gives up its own longest idle connection, and leav
 });
 
 it('a connection is busy until the last of its requests has ended', () => {
-  const room = new ConnectionRoom<string>({ connectionsMax: 1, perClientMax: 1 });
+  const room = new HttpConnectionLimiter<string>({ connectionsMax: 1, perClientMax: 1 });
   room.enter('a', undefined);
   room.requestBegan('a');
   room.requestBegan('a');

@@ -17,8 +17,8 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
   DataFolder,
+  getFallbackSocketName,
   type LockInfo,
-  outsideSocketName,
   writeDurably,
 } from '../../../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
@@ -121,7 +121,7 @@ describe('the data folder', () => {
 
   it.each<[string, (folder: string) => string]>([
     ['in the folder', (folder) => join(folder, 'control.sock')],
-    ['elsewhere', (folder) => join('/tmp', 'galaxy-0', outsideSocketName(folder))],
+    ['elsewhere', (folder) => join('/tmp', 'galaxy-0', getFallbackSocketName(folder))],
   ])('is known by its socket %s when an earlier version wrote the lock', (_case, socket) => {
     const path = fresh();
     DataFolder.create(path, identity).lock('t').announceControl(socket(path));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { Background, Lifecycle, type Part } from '../../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, Lifecycle, type LifecycleService } from '../../../../protocol/runtime/lifecycle.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
 function recorder() {
   const said: string[] = [];
-  const part = (name: string, extra: Partial<Part> = {}): Part => ({
+  const part = (name: string, extra: Partial<LifecycleService> = {}): LifecycleService => ({
     start: async () => {
       said.push(`start ${name}`);
     },
@@ -88,7 +88,7 @@ describe('a lifecycle', () => {
 
 describe('background work', () => {
   it('is told to end, and awaited, also what it begins meanwhile', async () => {
-    const background = new Background({ log: silentLogger });
+    const background = new BackgroundTasks({ log: silentLogger });
     const said: string[] = [];
     background.run('outer', async (signal) => {
       await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
@@ -107,7 +107,7 @@ describe('background work', () => {
   it('logs what fails, with its name, also when it fails before its first wait', async () => {
     const failures: string[] = [];
     const log: Logger = { ...silentLogger, error: (data) => failures.push((data as { work: string }).work) };
-    const background = new Background({ log });
+    const background = new BackgroundTasks({ log });
     background.run('at once', () => {
       throw new Error('before any promise');
     });

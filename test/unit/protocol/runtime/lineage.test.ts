@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { goesOnFrom, Lineage } from '../../../../protocol/runtime/store/lineage.js';
+import { continuesFromStart, DataFolderLineage } from '../../../../protocol/runtime/store/lineage.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
@@ -18,7 +18,7 @@ async function copyOf(store: MemoryStore): Promise<MemoryStore> {
 describe('the lineage of a data folder', () => {
   it('shows that a start goes on from the last one, also from one that nobody heard of in between', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const first = await Lineage.open(disk, clock, 'first');
+    const first = await DataFolderLineage.open(disk, clock, 'first');
     await first.announce();
     for (const key of ['a', 'b', 'c']) {
       await first.store.commit(op(key));
@@ -27,35 +27,37 @@ describe('the lineage of a data folder', () => {
     }
     const heard = first.now;
     expect(heard.mark).toBeGreaterThan(2);
-    const unheard = await Lineage.open(disk, clock, 'unheard');
+    const unheard = await DataFolderLineage.open(disk, clock, 'unheard');
     await unheard.store.commit(op('d'));
-    const next = await Lineage.open(disk, clock, 'next');
-    expect(goesOnFrom(heard, next.starts)).toBe(true);
+    const next = await DataFolderLineage.open(disk, clock, 'next');
+    expect(continuesFromStart(heard, next.starts)).toBe(true);
   });
 
   it('gives away a backup of a stopped process, of a running one, and a copy that runs beside it', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const running = await Lineage.open(disk, clock, 'running');
+    const running = await DataFolderLineage.open(disk, clock, 'running');
     await running.announce();
     await running.store.commit(op('a'));
     const hot = await copyOf(disk);
     clock.advance(10_000);
     await running.store.commit(op('b'));
-    expect(goesOnFrom(running.now, (await Lineage.open(hot, clock, 'from the hot one')).starts)).toBe(false);
+    expect(continuesFromStart(running.now, (await DataFolderLineage.open(hot, clock, 'from the hot one')).starts)).toBe(
+      false,
+    );
     const cold = await copyOf(disk);
-    const original = await Lineage.open(disk, clock, 'original');
+    const original = await DataFolderLineage.open(disk, clock, 'original');
     await original.announce();
-    const copy = await Lineage.open(cold, clock, 'copy');
+    const copy = await DataFolderLineage.open(cold, clock, 'copy');
     await copy.announce();
-    expect(goesOnFrom(original.now, copy.starts)).toBe(false);
-    expect(goesOnFrom(copy.now, original.starts)).toBe(false);
+    expect(continuesFromStart(original.now, copy.starts)).toBe(false);
+    expect(continuesFromStart(copy.now, original.starts)).toBe(false);
     // However often it is started again.
-    expect(goesOnFrom(original.now, (await Lineage.open(cold, clock, 'again')).starts)).toBe(false);
+    expect(continuesFromStart(original.now, (await DataFolderLineage.open(cold, clock, 'again')).starts)).toBe(false);
   });
 
   it('marks also the last writes of a burst, and writes nothing at rest', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const lineage = await Lineage.open(disk, clock, 'n');
+    const lineage = await DataFolderLineage.open(disk, clock, 'n');
     for (const key of ['a', 'b', 'c']) await lineage.store.commit(op(key));
     expect(lineage.now.mark).toBe(1);
     clock.advance(5000);
@@ -66,21 +68,22 @@ describe('the lineage of a data folder', () => {
     await turn();
     await lineage.note('heard', 'something');
     expect([disk.commits, lineage.now.mark]).toEqual([commits + 1, 2]);
-    expect((await Lineage.open(disk, clock, 'm')).noted('heard')).toBe('something');
+    expect((await DataFolderLineage.open(disk, clock, 'm')).noted('heard')).toBe('something');
   });
 
   it('never forgets the start that others go by, however many come after it', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const first = await Lineage.open(disk, clock, 'first');
+    const first = await DataFolderLineage.open(disk, clock, 'first');
     await first.announce();
-    const welcome = await Lineage.open(disk, clock, 'welcome');
+    const welcome = await DataFolderLineage.open(disk, clock, 'welcome');
     await welcome.announce();
     await welcome.keep();
     await welcome.store.commit(op('a'));
-    for (let start = 0; start < 1005; start++) await (await Lineage.open(disk, clock, `refused ${start}`)).announce();
-    const now = await Lineage.open(disk, clock, 'now');
+    for (let start = 0; start < 1005; start++)
+      await (await DataFolderLineage.open(disk, clock, `refused ${start}`)).announce();
+    const now = await DataFolderLineage.open(disk, clock, 'now');
     expect(now.starts.length).toBeLessThanOrEqual(1001);
-    expect(goesOnFrom(welcome.now, now.starts)).toBe(true);
+    expect(continuesFromStart(welcome.now, now.starts)).toBe(true);
     // In a message there is room for few: the newest, that one, and one that was asked for.
     const few = now.earlierStarts(4, 'refused 900').map(({ nonce }) => nonce);
     expect(few).toEqual(['welcome', 'refused 900', 'refused 1003', 'refused 1004']);
@@ -93,7 +96,7 @@ describe('the lineage of a data folder', () => {
 
   it('marks at once what others must soon know of, and never what is noted of their marks', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const lineage = await Lineage.open(disk, clock, 'n', ({ key }) => key === 'number');
+    const lineage = await DataFolderLineage.open(disk, clock, 'n', ({ key }) => key === 'number');
     await lineage.store.commit(op('a'));
     await lineage.store.commit(op('number'));
     expect([lineage.now.mark, lineage.weightyMark]).toEqual([2, 2]);
@@ -110,7 +113,7 @@ describe('the lineage of a data folder', () => {
 
   it('tells nobody of a mark that is not on the disk', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const lineage = await Lineage.open(disk, clock, 'n');
+    const lineage = await DataFolderLineage.open(disk, clock, 'n');
     disk.failure = new Error('full');
     await expect(lineage.store.commit(op('a'))).rejects.toThrow('full');
     expect(lineage.now.mark).toBe(0);

@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { shownAsJson, shownAsYaml } from '../../../../bin/shared-commands/config-text.js';
+import { formatConfigAsJson, formatConfigAsYaml } from '../../../../bin/shared-commands/config-text.js';
 import { NODE_OPTIONS } from '../../../../node/options.js';
 import {
+  defineLiveOption,
+  defineOption,
   describeOption,
-  liveOption,
   loadConfig,
-  option,
   writeToConfig,
 } from '../../../../protocol/runtime/config/config.js';
 import { LiveOptions } from '../../../../protocol/runtime/config/live-options.js';
@@ -18,10 +18,10 @@ import { ManualClock } from '../../../support/manual-clock.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const specs = {
-  name: option(z.string(), 'nobody', 'A name.'),
-  slots: liveOption(z.number().int().min(1), 2, 'Slots.'),
-  rules: liveOption(z.string().nullable(), null, 'A file.'),
-  word: liveOption(z.string().nullable(), null, 'A secret.', { secret: true }),
+  name: defineOption(z.string(), 'nobody', 'A name.'),
+  slots: defineLiveOption(z.number().int().min(1), 2, 'Slots.'),
+  rules: defineLiveOption(z.string().nullable(), null, 'A file.'),
+  word: defineLiveOption(z.string().nullable(), null, 'A secret.', { secret: true }),
 } as const;
 const scratch = scratchFolder();
 afterAll(() => scratch.remove());
@@ -135,13 +135,17 @@ it('config show has the values in force, their origins and what differs, as YAML
   const { live, file } = running('slots: 3\nword: open sesame\n', { T_RULES: 'https://ada:sesame@example.org' });
   writeFileSync(file, 'slots: 4\nname: Ada\nword: other sesame\n');
   const view = { specs, prefix: 'T_', kind: 'node', isRunning: true, state: live.inForce() };
-  const yaml = shownAsYaml(view, false);
+  const yaml = formatConfigAsYaml(view, false);
   expect(parse(yaml)).toEqual({ name: 'nobody', slots: 3 });
   expect(yaml).toContain('# DIFFERS: after a reload it is 4\nslots: 3  # from the file');
   expect(yaml).toContain('# DIFFERS: after a restart it is "Ada"\nname: "nobody"  # default');
   expect(yaml).toContain('# from T_RULES');
-  expect(shownAsJson(view, false)).toEqual({ name: 'nobody', slots: 3, rules: 'https://[redacted]@example.org' });
-  expect(yaml + JSON.stringify(shownAsJson(view, true))).not.toContain('sesame');
+  expect(formatConfigAsJson(view, false)).toEqual({
+    name: 'nobody',
+    slots: 3,
+    rules: 'https://[redacted]@example.org',
+  });
+  expect(yaml + JSON.stringify(formatConfigAsJson(view, true))).not.toContain('sesame');
 });
 
 describe('a file from another editor', () => {

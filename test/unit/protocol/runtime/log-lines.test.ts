@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { asError, describeError } from '../../../../protocol/runtime/errors.js';
-import { settleRequestId } from '../../../../protocol/runtime/http/request-id.js';
-import { FOLDING, LogFolding } from '../../../../protocol/runtime/logging/log-folding.js';
+import { ensureRequestId } from '../../../../protocol/runtime/http/request-id.js';
+import { LOG_DEDUPLICATION_LIMITS, LogDeduplicator } from '../../../../protocol/runtime/logging/log-deduplicator.js';
 import { createLogger, type LogLevel, redactUrl } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -22,17 +22,17 @@ describe('repeated lines', () => {
   function folding() {
     const clock = new ManualClock();
     const lines: Record<string, unknown>[] = [];
-    return { clock, lines, folds: new LogFolding({ clock, write: (_level, fields) => lines.push(fields) }) };
+    return { clock, lines, folds: new LogDeduplicator({ clock, write: (_level, fields) => lines.push(fields) }) };
   }
 
   it('are counted after the first few, and the count is told once a minute', () => {
     const { clock, lines, folds } = folding();
     for (let index = 0; index < 500; index++) folds.take('warn', unfetched(index), 'a blob could not be fetched');
     expect(lines).toHaveLength(3);
-    clock.advance(FOLDING.windowMs);
-    const some = Array.from({ length: FOLDING.idsMax }, (_, index) => blobOf(index + 3));
+    clock.advance(LOG_DEDUPLICATION_LIMITS.windowMs);
+    const some = Array.from({ length: LOG_DEDUPLICATION_LIMITS.idsMax }, (_, index) => blobOf(index + 3));
     expect(lines.slice(3)).toEqual([{ ...unfetched(499), repeated: { times: 497, withinMs: 60_000, blob: some } }]);
-    clock.advance(FOLDING.windowMs);
+    clock.advance(LOG_DEDUPLICATION_LIMITS.windowMs);
     folds.take('warn', unfetched(1), 'a blob could not be fetched');
     expect(lines.slice(4)).toEqual([unfetched(1)]);
   });
@@ -50,9 +50,9 @@ describe('repeated lines', () => {
 
   it('are written when there are too many kinds to remember', () => {
     const { lines, folds } = folding();
-    for (let index = 0; index < FOLDING.kindsMax; index++) folds.take('warn', {}, `kind ${index}`);
+    for (let index = 0; index < LOG_DEDUPLICATION_LIMITS.kindsMax; index++) folds.take('warn', {}, `kind ${index}`);
     for (let index = 0; index < 10; index++) folds.take('warn', {}, 'one more');
-    expect(lines).toHaveLength(FOLDING.kindsMax + 10);
+    expect(lines).toHaveLength(LOG_DEDUPLICATION_LIMITS.kindsMax + 10);
   });
 
   it('are told at the end, and not folded at the level debug, which a child follows', () => {
@@ -123,7 +123,7 @@ it('whatever is thrown becomes a reason in words', async () => {
 });
 
 it("a caller's request id is kept only when it is well formed", () => {
-  const settled = (id: string) => settleRequestId({ 'x-request-id': id }, systemRandom);
+  const settled = (id: string) => ensureRequestId({ 'x-request-id': id }, systemRandom);
   expect(settled('7f3c9a2e-1b4d-4e8f-9a6b-2c5d8e1f4a7b')).toBe('7f3c9a2e-1b4d-4e8f-9a6b-2c5d8e1f4a7b');
   for (const bad of ['', 'short', 'a'.repeat(65), 'two words here', '<b>bold</b>', 'one-of-two, two-of-two']) {
     expect(settled(bad), bad).toMatch(/^[0-9a-f]{12}$/);

@@ -3,7 +3,11 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { afterEach, expect, it } from 'vitest';
-import { REST_BYTES_MAX, REST_MS_MAX, readRestOfBody } from '../../../../protocol/runtime/http/rest-of-body.js';
+import {
+  BODY_DISCARD_BYTES_MAX,
+  BODY_DISCARD_MS_MAX,
+  discardBodyAfterResponse,
+} from '../../../../protocol/runtime/http/rest-of-body.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 /** Counts what it still has to do. */
@@ -37,7 +41,7 @@ afterEach(() => {
 async function serve(answer: (request: IncomingMessage, response: ServerResponse) => void) {
   const clock = new WatchedClock();
   const server = http.createServer((request, response) => {
-    readRestOfBody(request, response, clock);
+    discardBodyAfterResponse(request, response, clock);
     answer(request, response);
   });
   server.listen(0, '127.0.0.1');
@@ -116,7 +120,7 @@ it('who does not send it is waited for a while only', async () => {
   socket.write(head(1000));
   await received(socket, 'no');
   const closed = closing(socket);
-  clock.advance(REST_MS_MAX);
+  clock.advance(BODY_DISCARD_MS_MAX);
   await closed;
   expect(clock.pending).toBe(0);
 });
@@ -124,11 +128,11 @@ it('who does not send it is waited for a while only', async () => {
 it('who sends without end is cut off, long before that while is over', async () => {
   const { socket, clock } = await serve((_request, response) => response.end('no'));
   const began = clock.monotonic();
-  socket.write(head(REST_BYTES_MAX * 4));
+  socket.write(head(BODY_DISCARD_BYTES_MAX * 4));
   await received(socket, 'no');
   const closed = closing(socket);
   const piece = Buffer.alloc(4 * 2 ** 20, 65);
-  while (!socket.destroyed && clock.monotonic() < began + REST_MS_MAX - 1000) {
+  while (!socket.destroyed && clock.monotonic() < began + BODY_DISCARD_MS_MAX - 1000) {
     await new Promise((resolve) => socket.write(piece, resolve));
     clock.advance(250);
   }

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { check, sentenceOf } from '../../../../protocol/runtime/text/schema-words.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../../protocol/runtime/text/text.js';
 
 const said = (schema: z.ZodType, value: unknown) => {
-  const { problem } = check(schema, value);
-  return problem === undefined ? undefined : sentenceOf(problem);
+  const { problem } = validateWithSchema(schema, value);
+  return problem === undefined ? undefined : formatSchemaProblem(problem);
 };
 
 describe('what a schema refuses, in plain words', () => {
@@ -51,7 +51,7 @@ describe('what a schema refuses, in plain words', () => {
   });
 
   it('what fits is given as the schema has it', () => {
-    expect(check(z.object({ a: z.coerce.number().default(3) }), {})).toEqual({ data: { a: 3 } });
+    expect(validateWithSchema(z.object({ a: z.coerce.number().default(3) }), {})).toEqual({ data: { a: 3 } });
   });
 
   it('is one line without control characters, and never zod’s own words, whatever is sent', () => {

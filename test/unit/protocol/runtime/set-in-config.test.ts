@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { option, setInConfig } from '../../../../protocol/runtime/config/config.js';
+import { defineOption, setInConfig } from '../../../../protocol/runtime/config/config.js';
 
 const specs = {
-  'replication.paused': option(z.boolean(), false, 'Paused.'),
-  name: option(z.string(), 'nobody', 'A name.'),
+  'replication.paused': defineOption(z.boolean(), false, 'Paused.'),
+  name: defineOption(z.string(), 'nobody', 'A name.'),
 } as const;
 
 describe('setting one option in a configuration file', () => {

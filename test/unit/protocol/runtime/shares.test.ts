@@ -1,10 +1,14 @@
 import { beforeEach, expect, it } from 'vitest';
-import { nextTurn } from '../../../../protocol/runtime/clock.js';
-import { Shares, WAIT_MAX_MS, WAITING_MAX } from '../../../../protocol/runtime/input/shares.js';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
+import {
+  FAIR_SHARE_WAIT_MS_MAX,
+  FairShareScheduler,
+  QUEUED_REQUESTS_PER_CALLER_MAX,
+} from '../../../../protocol/runtime/input/shares.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 let clock: ManualClock;
-let shares: Shares;
+let shares: FairShareScheduler;
 let heapPercent: number;
 let workedMs: number;
 let done: string[];
@@ -14,7 +18,7 @@ beforeEach(() => {
   [heapPercent, workedMs, done] = [0, 0, []];
   const monotonic = clock.monotonic.bind(clock);
   clock.monotonic = () => monotonic() + workedMs;
-  shares = new Shares({ clock, heapPercent: () => heapPercent });
+  shares = new FairShareScheduler({ clock, heapPercent: () => heapPercent });
 });
 
 async function work(caller: string, ms: number): Promise<void> {
@@ -26,7 +30,7 @@ async function work(caller: string, ms: number): Promise<void> {
 }
 
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 10; turn++) await nextTurn();
+  for (let turn = 0; turn < 10; turn++) await yieldToEventLoop();
 }
 
 it('does not slow down a caller who is alone', async () => {
@@ -37,7 +41,7 @@ it('does not slow down a caller who is alone', async () => {
 it('leaves others as much time as a costly request took', async () => {
   const [first, second] = [work('ada', 500), work('ada', 500)];
   await first;
-  await nextTurn();
+  await yieldToEventLoop();
   await work('ben', 1);
   await settle();
   await clock.advance(499);
@@ -49,7 +53,7 @@ it('leaves others as much time as a costly request took', async () => {
 
 it('lets the event loop turn between many cheap requests', async () => {
   const all = Promise.all(Array.from({ length: 20 }, () => work('ada', 10)));
-  await nextTurn();
+  await yieldToEventLoop();
   expect(done).toHaveLength(5);
   await all;
 });
@@ -77,9 +81,9 @@ it('limits how many requests wait, and for how long', async () => {
       .reserve('document')
       .catch((error: Error) => error.message);
   await reserve();
-  const waiting = Array.from({ length: WAITING_MAX }, reserve);
+  const waiting = Array.from({ length: QUEUED_REQUESTS_PER_CALLER_MAX }, reserve);
   expect(await reserve()).toContain('1000 of them are already waiting');
-  await clock.advance(WAIT_MAX_MS);
+  await clock.advance(FAIR_SHARE_WAIT_MS_MAX);
   expect(await waiting.at(-1)).toContain('waited for 10 minutes');
 });
 

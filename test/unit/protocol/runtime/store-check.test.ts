@@ -3,10 +3,10 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writ
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { damagedAt } from '../../../../protocol/runtime/store/leveldb-log.js';
-import { tableDamagedAt, tablesInForce } from '../../../../protocol/runtime/store/leveldb-table.js';
+import { findLogCorruptionOffset } from '../../../../protocol/runtime/store/leveldb-log.js';
+import { findTableCorruptionOffset, readLiveTables } from '../../../../protocol/runtime/store/leveldb-table.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
-import { findDamage } from '../../../../protocol/runtime/store/store-check.js';
+import { findStoreDamage } from '../../../../protocol/runtime/store/store-check.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const scratch = scratchFolder();
@@ -43,16 +43,16 @@ function copyOf(folder: string): string {
 describe('a store before it is opened', () => {
   it('is found whole as it was closed, and as a crash left it', () => {
     expect(log.length).toBeGreaterThan(2 * 32 * 1024);
-    expect(findDamage(closed)).toBeUndefined();
-    expect(findDamage(crashed)).toBeUndefined();
-    expect(findDamage(join(scratch.path, 'nothing'))).toBeUndefined();
-    expect(findDamage(join(scratch.path, 'nothing'), { mustExist: true })).toBe('its files are missing');
+    expect(findStoreDamage(closed)).toBeUndefined();
+    expect(findStoreDamage(crashed)).toBeUndefined();
+    expect(findStoreDamage(join(scratch.path, 'nothing'))).toBeUndefined();
+    expect(findStoreDamage(join(scratch.path, 'nothing'), { mustExist: true })).toBe('its files are missing');
   });
 
   it('after a crash may end anywhere in a record', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: log.length }), (end) => {
-        expect(damagedAt(log.subarray(0, end))).toBeUndefined();
+        expect(findLogCorruptionOffset(log.subarray(0, end))).toBeUndefined();
       }),
     );
   });
@@ -64,7 +64,7 @@ describe('a store before it is opened', () => {
         changed[at] = (changed[at] as number) ^ mask;
         // Zeros that fill the end of a block belong to no record.
         if (log.subarray(at - (at % 32_768), at + 1).length > 32_761 && log[at] === 0) return;
-        expect(damagedAt(changed)).toBeLessThanOrEqual(at);
+        expect(findLogCorruptionOffset(changed)).toBeLessThanOrEqual(at);
       }),
     );
   });
@@ -84,9 +84,9 @@ describe('a store before it is opened', () => {
       await expect(openStore(folder)).rejects.toMatchObject({ code: 'store/corrupt' });
       expect(readdirSync(folder).map((file) => [file, readFileSync(join(folder, file), 'latin1')])).toEqual(files);
     }
-    expect(findDamage(shorter)).toContain(name(onlyLog(closed)));
-    expect(findDamage(other)).toContain(`${name(onlyLog(closed))} has changed`);
-    expect(findDamage(incomplete)).toBe('its log file is missing');
+    expect(findStoreDamage(shorter)).toContain(name(onlyLog(closed)));
+    expect(findStoreDamage(other)).toContain(`${name(onlyLog(closed))} has changed`);
+    expect(findStoreDamage(incomplete)).toBe('its log file is missing');
   });
 
   it('is written to only without a seal, and sealed anew', async () => {
@@ -96,7 +96,7 @@ describe('a store before it is opened', () => {
     await store.commit([{ ns: 'n', key: 'more', value: 'm' }]);
     await store.close();
     expect(readdirSync(folder)).toContain('SEAL');
-    expect(findDamage(folder)).toBeUndefined();
+    expect(findStoreDamage(folder)).toBeUndefined();
     const again = await openStore(folder);
     expect(Buffer.from((await again.get('n', '59')) as Uint8Array).length).toBe(50 + 59 * 40);
     await again.close();
@@ -135,9 +135,9 @@ describe('the tables of a store after a crash', () => {
   const manifestOf = (of: string) => readFileSync(join(of, readFileSync(join(of, 'CURRENT'), 'utf8').trim()));
 
   it('are found whole, all of them, with what the manifest says of them', () => {
-    expect(findDamage(folder)).toBeUndefined();
+    expect(findStoreDamage(folder)).toBeUndefined();
     expect(tables(folder).length).toBeGreaterThan(1);
-    const numbers = [...(tablesInForce(manifestOf(folder)) ?? [])];
+    const numbers = [...(readLiveTables(manifestOf(folder)) ?? [])];
     const found = tables(folder).map((file) => [Number.parseInt(file, 10), statSync(join(folder, file)).size]);
     expect(numbers.sort()).toEqual(found.sort());
   });
@@ -148,7 +148,7 @@ describe('the tables of a store after a crash', () => {
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const changed = Buffer.from(table);
         changed[at] = (changed[at] as number) ^ mask;
-        expect(tableDamagedAt(changed)).toBeLessThanOrEqual(at + 48);
+        expect(findTableCorruptionOffset(changed)).toBeLessThanOrEqual(at + 48);
       }),
       { numRuns: 300 },
     );
@@ -159,7 +159,7 @@ describe('the tables of a store after a crash', () => {
       for (let bit = 0; bit < 8; bit++) {
         const changed = Buffer.from(table);
         changed[at] = (changed[at] as number) ^ (1 << bit);
-        expect(tableDamagedAt(changed)).toBeLessThanOrEqual(at);
+        expect(findTableCorruptionOffset(changed)).toBeLessThanOrEqual(at);
       }
     }
   });
@@ -167,13 +167,13 @@ describe('the tables of a store after a crash', () => {
   it('may not be cut, and what is no table at all is none', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), (end) => {
-        expect(tableDamagedAt(table.subarray(0, end))).toBeDefined();
+        expect(findTableCorruptionOffset(table.subarray(0, end))).toBeDefined();
       }),
       { numRuns: 50 },
     );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-        expect(tableDamagedAt(bytes)).toBeDefined();
+        expect(findTableCorruptionOffset(bytes)).toBeDefined();
       }),
     );
   });
@@ -190,16 +190,16 @@ describe('the tables of a store after a crash', () => {
     expect(readFileSync(join(changed, name))).toEqual(bytes);
     const missing = copyOf(folder);
     rmSync(join(missing, name));
-    expect(findDamage(missing)).toBe(`the table ${Number.parseInt(name, 10)} is missing`);
+    expect(findStoreDamage(missing)).toBe(`the table ${Number.parseInt(name, 10)} is missing`);
     const cut = copyOf(folder);
     truncateSync(join(cut, name), table.length - 1);
-    expect(findDamage(cut)).toContain(`the file ${name} has ${table.length - 1} bytes`);
+    expect(findStoreDamage(cut)).toContain(`the file ${name} has ${table.length - 1} bytes`);
   });
 
   it('that an interrupted compaction left do not matter', () => {
     const copy = copyOf(folder);
     writeFileSync(join(copy, '000999.ldb'), table.subarray(0, 1000));
-    expect(findDamage(copy)).toBeUndefined();
+    expect(findStoreDamage(copy)).toBeUndefined();
   });
 
   it('that become unreadable under a running store give an error that names the file, each time, and the rest is read', async () => {

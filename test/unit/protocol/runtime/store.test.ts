@@ -2,7 +2,13 @@ import { mkdirSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { describeError } from '../../../../protocol/runtime/errors.js';
-import { type Db, openLevel, openStore, type Store, type StoreDeps } from '../../../../protocol/runtime/store/store.js';
+import {
+  type LevelDatabase,
+  openLevel,
+  openStore,
+  type Store,
+  type StoreDeps,
+} from '../../../../protocol/runtime/store/store.js';
 import { MemoryStore, Rows } from '../../../support/memory-store.js';
 import { scratchFolder } from '../../../support/processes.js';
 
@@ -124,9 +130,9 @@ async function all(store: Store, ns: string): Promise<string[]> {
 class FullDisk implements StoreDeps {
   isFull = false;
   opened = 0;
-  private db: Db | undefined;
+  private db: LevelDatabase | undefined;
 
-  openDb = async (folder: string): Promise<Db> => {
+  openDb = async (folder: string): Promise<LevelDatabase> => {
     if (this.isFull) throw new Error('IO error: no space left on device');
     const db = await openLevel(folder);
     this.opened += 1;
@@ -246,7 +252,7 @@ class FailingSync implements StoreDeps {
   next: 'works' | 'kept' | 'lost' = 'works';
   isDead = false;
 
-  openDb = async (folder: string): Promise<Db> => {
+  openDb = async (folder: string): Promise<LevelDatabase> => {
     if (this.isDead) throw new Error('IO error: Input/output error');
     const db = await openLevel(folder);
     const write = db.batch.bind(db) as (...args: unknown[]) => Promise<void>;

@@ -2,24 +2,24 @@ import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
   CREDENTIAL_GRACE_MS,
-  CREDENTIAL_LIFE_MS,
+  CREDENTIAL_LIFETIME_MS,
   CREDENTIAL_RENEW_AFTER_MS,
   checkCredential,
-  credentialStanding,
+  getCredentialValidity,
   issueCredential,
 } from '../../../../protocol/trust/credential.js';
-import { epochOf, TERM_MAX } from '../../../../protocol/trust/epoch.js';
+import { composeEpoch, TERM_MAX } from '../../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import {
-  assertInvitationInTime,
+  assertInvitationNotExpired,
+  hashInvitationSecret,
   issueInvitation,
   parseInvitation,
-  secretHash,
 } from '../../../../protocol/trust/invitation.js';
 import { checkLease, issueLease } from '../../../../protocol/trust/lease.js';
 import { checkRevocation, issueRevocation } from '../../../../protocol/trust/revocation.js';
 import { signToken } from '../../../../protocol/trust/signed.js';
-import { checkTicket, issueTicket, nonceHash, TICKET_LIFE_MS } from '../../../../protocol/trust/ticket.js';
+import { checkTicket, issueTicket, nonceHash, SIGN_IN_TICKET_LIFETIME_MS } from '../../../../protocol/trust/ticket.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../../protocol/wire/limits.js';
 
 const NOW = Date.UTC(2026, 2, 1);
@@ -62,28 +62,28 @@ describe('a credential', () => {
 
   it('is renewed from a third of its life, and over after it', () => {
     const { credential } = issueCredential(coordinator, subject(), NOW);
-    const at = (ms: number, heard = NOW + ms) => credentialStanding(credential, NOW + ms, heard).state;
+    const at = (ms: number, heard = NOW + ms) => getCredentialValidity(credential, NOW + ms, heard).state;
     expect(at(0)).toBe('fresh');
     expect(at(CREDENTIAL_RENEW_AFTER_MS - 1)).toBe('fresh');
     expect(at(CREDENTIAL_RENEW_AFTER_MS)).toBe('renew');
-    expect(at(CREDENTIAL_LIFE_MS - 1)).toBe('renew');
-    expect(at(CREDENTIAL_LIFE_MS)).toBe('expired');
+    expect(at(CREDENTIAL_LIFETIME_MS - 1)).toBe('renew');
+    expect(at(CREDENTIAL_LIFETIME_MS)).toBe('expired');
   });
 
   it('that expired is honoured 30 days more, by who has not heard the coordinator since', () => {
     const { credential } = issueCredential(coordinator, subject(), NOW);
     const end = credential.expiresAt;
-    expect(credentialStanding(credential, end + DAY, end - 1)).toMatchObject({ state: 'grace', honoured: true });
-    expect(credentialStanding(credential, end + DAY, 0)).toMatchObject({ state: 'grace', honoured: true });
-    expect(credentialStanding(credential, end + DAY, end)).toMatchObject({ state: 'expired', honoured: false });
-    expect(credentialStanding(credential, end + CREDENTIAL_GRACE_MS - 1, 0).honoured).toBe(true);
-    expect(credentialStanding(credential, end + CREDENTIAL_GRACE_MS, 0).honoured).toBe(false);
+    expect(getCredentialValidity(credential, end + DAY, end - 1)).toMatchObject({ state: 'grace', honoured: true });
+    expect(getCredentialValidity(credential, end + DAY, 0)).toMatchObject({ state: 'grace', honoured: true });
+    expect(getCredentialValidity(credential, end + DAY, end)).toMatchObject({ state: 'expired', honoured: false });
+    expect(getCredentialValidity(credential, end + CREDENTIAL_GRACE_MS - 1, 0).honoured).toBe(true);
+    expect(getCredentialValidity(credential, end + CREDENTIAL_GRACE_MS, 0).honoured).toBe(false);
   });
 
   it('from the future is not honoured, but for what clocks may differ', () => {
     const { credential } = issueCredential(coordinator, subject(), NOW);
-    expect(credentialStanding(credential, NOW - CLOCK_SKEW_MAX_MS, 0).honoured).toBe(true);
-    expect(credentialStanding(credential, NOW - CLOCK_SKEW_MAX_MS - 1, 0).state).toBe('early');
+    expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS, 0).honoured).toBe(true);
+    expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS - 1, 0).state).toBe('early');
   });
 
   it('is not issued for a number that nodes outside draw from, or a place off the globe', () => {
@@ -109,7 +109,7 @@ describe('a lease', () => {
   });
 
   it('of any other epoch is signed by the coordinator, and worth nothing without one', () => {
-    const granted = issueLease(coordinator, { account: ACCOUNT, epoch: epochOf(1, 5), node: node.peerId }, NOW);
+    const granted = issueLease(coordinator, { account: ACCOUNT, epoch: composeEpoch(1, 5), node: node.peerId }, NOW);
     expect(checkLease(granted, { coordinator: coordinator.peerId }).epoch).toBe(2 ** 32 + 5);
     expect(() => checkLease(granted, { coordinator: undefined })).toThrow(code('trust/wrong-signer'));
     expect(() => checkLease(granted, { coordinator: stranger.peerId })).toThrow(code('trust/wrong-signer'));
@@ -126,15 +126,15 @@ describe('an epoch', () => {
         fc.nat({ max: 2 ** 32 - 1 }),
         fc.nat({ max: 2 ** 32 - 1 }),
         (term, n, m) => {
-          const epoch = epochOf(term, n);
+          const epoch = composeEpoch(term, n);
           expect([BigInt(epoch) >> 32n, BigInt(epoch) & 0xffffffffn]).toEqual([BigInt(term), BigInt(n)]);
           expect(Number.isSafeInteger(epoch)).toBe(true);
-          expect(epochOf(term + 1, m)).toBeGreaterThan(epoch);
+          expect(composeEpoch(term + 1, m)).toBeGreaterThan(epoch);
         },
       ),
     );
-    expect(() => epochOf(0, 2 ** 32)).toThrow();
-    expect(() => epochOf(-1, 0)).toThrow();
+    expect(() => composeEpoch(0, 2 ** 32)).toThrow();
+    expect(() => composeEpoch(-1, 0)).toThrow();
   });
 });
 
@@ -182,19 +182,25 @@ describe('an invitation', () => {
   });
 
   it('ends with its time, and says for whom it was', () => {
-    expect(() => assertInvitationInTime(invitation(), NOW)).not.toThrow();
-    expect(() => assertInvitationInTime(invitation(), NOW + 7 * DAY)).toThrow(/Uppsala University.*2026-03-08/);
+    expect(() => assertInvitationNotExpired(invitation(), NOW)).not.toThrow();
+    expect(() => assertInvitationNotExpired(invitation(), NOW + 7 * DAY)).toThrow(/Uppsala University.*2026-03-08/);
   });
 
   it('is kept by the hash of its secret alone', () => {
-    expect(secretHash('ab'.repeat(16))).toMatch(/^[0-9a-f]{64}$/);
-    expect(secretHash('ab'.repeat(16))).not.toBe(secretHash('ac'.repeat(16)));
+    expect(hashInvitationSecret('ab'.repeat(16))).toMatch(/^[0-9a-f]{64}$/);
+    expect(hashInvitationSecret('ab'.repeat(16))).not.toBe(hashInvitationSecret('ac'.repeat(16)));
   });
 });
 
 describe('a revocation', () => {
   it('counts only when this network’s coordinator signed it', () => {
-    const content = { network: NETWORK, number: epochOf(0, 1), peerId: node.peerId, name: 'Uppsala', reason: 'left' };
+    const content = {
+      network: NETWORK,
+      number: composeEpoch(0, 1),
+      peerId: node.peerId,
+      name: 'Uppsala',
+      reason: 'left',
+    };
     const expected = { network: NETWORK, coordinator: coordinator.peerId };
     const token = issueRevocation(coordinator, content, NOW);
     expect(checkRevocation(token, expected)).toEqual({ ...content, issuedAt: NOW });
@@ -234,7 +240,7 @@ describe('a ticket', () => {
       ['another browser', () => checkTicket(issue(), expected({ nonce: 'other' }))],
       ['another browser', () => checkTicket(issue(), expected({ nonce: undefined }))],
       ['stranger', () => checkTicket(issue({}, stranger), expected())],
-      ['expired', () => checkTicket(issue(), expected({ now: NOW + TICKET_LIFE_MS + CLOCK_SKEW_MAX_MS }))],
+      ['expired', () => checkTicket(issue(), expected({ now: NOW + SIGN_IN_TICKET_LIFETIME_MS + CLOCK_SKEW_MAX_MS }))],
       ['future', () => checkTicket(issue(), expected({ now: NOW - CLOCK_SKEW_MAX_MS - 1 }))],
       ['changed', () => checkTicket(withAnotherEnd(issue()), expected())],
     ];

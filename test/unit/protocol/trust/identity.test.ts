@@ -5,11 +5,11 @@ import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   createNodeKey,
+  getPublicKeyFromPeerId,
   isPeerId,
   loadNodeKey,
+  loadOrCreateNodeKey,
   NodeKey,
-  openNodeKey,
-  publicKeyOf,
   verifySignature,
 } from '../../../../protocol/trust/identity.js';
 
@@ -28,7 +28,7 @@ describe('the key of a node', () => {
     const made = await createNodeKey(file);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     expect((await loadNodeKey(file)).peerId).toBe(made.peerId);
-    expect((await openNodeKey(file)).peerId).toBe(made.peerId);
+    expect((await loadOrCreateNodeKey(file)).peerId).toBe(made.peerId);
     expect(await readdir(folder)).toEqual(['node.key']);
   });
 
@@ -49,7 +49,7 @@ describe('the key of a node', () => {
     await createNodeKey(file);
     for (const mode of [0o640, 0o604, 0o644, 0o620]) {
       await chmod(file, mode);
-      await expect(openNodeKey(file)).rejects.toMatchObject({ code: 'trust/key-exposed', data: { file } });
+      await expect(loadOrCreateNodeKey(file)).rejects.toMatchObject({ code: 'trust/key-exposed', data: { file } });
     }
   });
 
@@ -61,7 +61,7 @@ describe('the key of a node', () => {
     const rsa = privateKeyToProtobuf(await generateKeyPair('secp256k1'));
     for (const bytes of [good.subarray(0, 20), halves, Buffer.alloc(0), Buffer.alloc(5000), rsa]) {
       await writeFile(file, bytes);
-      await expect(openNodeKey(file)).rejects.toMatchObject({ code: 'trust/key-malformed', data: { file } });
+      await expect(loadOrCreateNodeKey(file)).rejects.toMatchObject({ code: 'trust/key-malformed', data: { file } });
       expect(await readFile(file)).toEqual(Buffer.from(bytes));
     }
   });
@@ -83,7 +83,7 @@ describe('the key of a node', () => {
 
   it('is held in the PeerId, and only in one spelling', async () => {
     const key = await NodeKey.generate();
-    expect(Buffer.from(publicKeyOf(key.peerId))).toEqual(Buffer.from(key.privateKey.publicKey.raw));
+    expect(Buffer.from(getPublicKeyFromPeerId(key.peerId))).toEqual(Buffer.from(key.privateKey.publicKey.raw));
     for (const text of [
       '',
       'me',

@@ -5,8 +5,13 @@ import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
-import { CREDENTIAL_LIFE_MS, issueCredential } from '../../../../protocol/trust/credential.js';
-import { cutOffUnadmitted, memberGate, onlyGate, openGate } from '../../../../protocol/trust/gater.js';
+import { CREDENTIAL_LIFETIME_MS, issueCredential } from '../../../../protocol/trust/credential.js';
+import {
+  allowAllPeersGate,
+  createMembersOnlyGate,
+  createSinglePeerGate,
+  disconnectUnadmittedPeers,
+} from '../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { MemberList } from '../../../../protocol/trust/members.js';
 import { issueRevocation } from '../../../../protocol/trust/revocation.js';
@@ -69,7 +74,7 @@ describe('the member list', () => {
   it('honours an expired member until the coordinator is heard again', async () => {
     const members = await list();
     await members.merge([credential(0)]);
-    const later = NOW + CREDENTIAL_LIFE_MS + 1;
+    const later = NOW + CREDENTIAL_LIFETIME_MS + 1;
     expect(members.admits(peer(0), later)).toBe(true);
     members.coordinatorHeard(later);
     expect(members.admission(peer(0), later)).toEqual({ admitted: false, reason: 'expired' });
@@ -195,7 +200,7 @@ describe('gates', () => {
   it('follow the list at once, and cut off whoever is no longer admitted', async () => {
     const members = await list();
     const clock = new HandClock(NOW);
-    const gate = memberGate({ members, clock });
+    const gate = createMembersOnlyGate({ members, clock });
     const connected = new Set([peer(0), peer(1)]);
     const host = {
       connectedPeers: () => [...connected],
@@ -204,7 +209,7 @@ describe('gates', () => {
       },
       onPeer: () => () => {},
     };
-    const off = cutOffUnadmitted({ host, gate, members, clock, log: silentLogger });
+    const off = disconnectUnadmittedPeers({ host, gate, members, clock, log: silentLogger });
     expect(gate.admits(peer(0))).toBe(false);
     await members.merge([credential(0), credential(1)]);
     expect([gate.admits(peer(0)), gate.admits(peer(1)), gate.admits(coordinator.peerId)]).toEqual([true, true, true]);
@@ -232,7 +237,13 @@ describe('gates', () => {
       },
     };
     const gate = { admits: (peer: string) => !shutOut.has(peer) };
-    const off = cutOffUnadmitted({ host, gate, members: { onChange: () => () => {} }, clock, log: silentLogger });
+    const off = disconnectUnadmittedPeers({
+      host,
+      gate,
+      members: { onChange: () => () => {} },
+      clock,
+      log: silentLogger,
+    });
     for (const peer of ['late', 'good', 'expiring']) {
       connected.add(peer);
       told?.({ peer, connected: true });
@@ -248,7 +259,7 @@ describe('gates', () => {
   });
 
   it('of the lobby and of a joiner are open, and open to one', () => {
-    expect(openGate.admits('anyone')).toBe(true);
-    expect([onlyGate('a').admits('a'), onlyGate('a').admits('b')]).toEqual([true, false]);
+    expect(allowAllPeersGate.admits('anyone')).toBe(true);
+    expect([createSinglePeerGate('a').admits('a'), createSinglePeerGate('a').admits('b')]).toEqual([true, false]);
   });
 });

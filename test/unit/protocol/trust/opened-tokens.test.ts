@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { OpenedTokens } from '../../../../protocol/trust/opened-tokens.js';
 import { signToken } from '../../../../protocol/trust/signed.js';
+import { VerifiedTokenCache } from '../../../../protocol/trust/token-cache.js';
 
 async function setUp() {
   const key = await NodeKey.fromSeed(new Uint8Array(32).fill(1));
   const counts = { opened: 0 };
-  const tokens = new OpenedTokens(
+  const tokens = new VerifiedTokenCache(
     'test',
     z.object({ n: z.number() }).refine(() => ++counts.opened > 0),
   );

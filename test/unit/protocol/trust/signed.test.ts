@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { CompactSign, compactVerify } from 'jose';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { NodeKey, publicKeyOf } from '../../../../protocol/trust/identity.js';
-import { openToken, signToken, TOKEN_CHARS_MAX } from '../../../../protocol/trust/signed.js';
+import { getPublicKeyFromPeerId, NodeKey } from '../../../../protocol/trust/identity.js';
+import { signToken, TOKEN_CHARS_MAX, verifySignedToken } from '../../../../protocol/trust/signed.js';
 
 const schema = z.object({ account: z.string(), n: z.number().int() });
 const seed = (n: number) => new Uint8Array(32).fill(n);
@@ -33,14 +33,14 @@ const josePrivate = (n: number) =>
   });
 const josePublic = (peerId: string) =>
   createPublicKey({
-    key: { kty: 'OKP', crv: 'Ed25519', x: Buffer.from(publicKeyOf(peerId)).toString('base64url') },
+    key: { kty: 'OKP', crv: 'Ed25519', x: Buffer.from(getPublicKeyFromPeerId(peerId)).toString('base64url') },
     format: 'jwk',
   });
 
 describe('signed tokens', () => {
   it('open to what was signed, and name the signer', () => {
     const token = signToken(key, 'thing', { account: 'a', n: 1 });
-    expect(openToken(token, 'thing', schema)).toEqual({ payload: { account: 'a', n: 1 }, signer: key.peerId });
+    expect(verifySignedToken(token, 'thing', schema)).toEqual({ payload: { account: 'a', n: 1 }, signer: key.peerId });
   });
 
   it('are JWS that another JOSE library verifies', async () => {
@@ -54,7 +54,7 @@ describe('signed tokens', () => {
     const token = await new CompactSign(Buffer.from(JSON.stringify({ account: 'b', n: 2 })))
       .setProtectedHeader({ kid: key.peerId, typ: 'galaxy-thing', alg: 'EdDSA' })
       .sign(josePrivate(1));
-    expect(openToken(token, 'thing', schema)).toEqual({ payload: { account: 'b', n: 2 }, signer: key.peerId });
+    expect(verifySignedToken(token, 'thing', schema)).toEqual({ payload: { account: 'b', n: 2 }, signer: key.peerId });
   });
 
   it('are refused with any one character changed, removed or added', () => {
@@ -64,12 +64,12 @@ describe('signed tokens', () => {
       for (const character of alphabet) {
         if (character === token[i]) continue;
         const changed = token.slice(0, i) + character + token.slice(i + 1);
-        expect(() => openToken(changed, 'thing', schema), changed).toThrow(
+        expect(() => verifySignedToken(changed, 'thing', schema), changed).toThrow(
           expect.objectContaining({ kind: 'untrusted' }),
         );
       }
-      expect(() => openToken(token.slice(0, i) + token.slice(i + 1), 'thing', schema)).toThrow();
-      expect(() => openToken(`${token.slice(0, i)}A${token.slice(i)}`, 'thing', schema)).toThrow();
+      expect(() => verifySignedToken(token.slice(0, i) + token.slice(i + 1), 'thing', schema)).toThrow();
+      expect(() => verifySignedToken(`${token.slice(0, i)}A${token.slice(i)}`, 'thing', schema)).toThrow();
     }
   });
 
@@ -81,19 +81,25 @@ describe('signed tokens', () => {
         const flipped = Buffer.from(part);
         flipped[i] = (flipped[i] as number) ^ 1;
         const changed = parts.map((one, q) => (p === q ? flipped : one).toString('base64url')).join('.');
-        expect(() => openToken(changed, 'thing', schema)).toThrow(expect.objectContaining({ kind: 'untrusted' }));
+        expect(() => verifySignedToken(changed, 'thing', schema)).toThrow(
+          expect.objectContaining({ kind: 'untrusted' }),
+        );
       }
     }
   });
 
   it('of one kind are worthless as another', () => {
     const token = signToken(key, 'thing', { account: 'a', n: 1 });
-    expect(() => openToken(token, 'other', schema)).toThrow(expect.objectContaining({ code: 'trust/wrong-kind' }));
+    expect(() => verifySignedToken(token, 'other', schema)).toThrow(
+      expect.objectContaining({ code: 'trust/wrong-kind' }),
+    );
   });
 
   it('that name a signer who did not sign are refused', () => {
     const token = signedWith(other, { alg: 'EdDSA', typ: 'galaxy-thing', kid: key.peerId }, { account: 'a', n: 1 });
-    expect(() => openToken(token, 'thing', schema)).toThrow(expect.objectContaining({ code: 'trust/bad-signature' }));
+    expect(() => verifySignedToken(token, 'thing', schema)).toThrow(
+      expect.objectContaining({ code: 'trust/bad-signature' }),
+    );
   });
 
   it('with a header that could mean something else are refused', () => {
@@ -111,26 +117,28 @@ describe('signed tokens', () => {
       { alg: 'EdDSA', typ, kid: `f${Buffer.from(kid).toString('hex')}` },
     ]) {
       const token = signedWith(key, header, { account: 'a', n: 1 });
-      expect(() => openToken(token, 'thing', schema)).toThrow(expect.objectContaining({ code: 'trust/malformed' }));
+      expect(() => verifySignedToken(token, 'thing', schema)).toThrow(
+        expect.objectContaining({ code: 'trust/malformed' }),
+      );
     }
   });
 
   it('with the right signature over the wrong content are refused, and the field is named', () => {
     const header = { alg: 'EdDSA', typ: 'galaxy-thing', kid: key.peerId };
-    expect(() => openToken(signedWith(key, header, { account: 'a', n: 1.5 }), 'thing', schema)).toThrow(/n: /);
-    expect(() => openToken(signedWith(key, header, 'not json'), 'thing', schema)).toThrow();
+    expect(() => verifySignedToken(signedWith(key, header, { account: 'a', n: 1.5 }), 'thing', schema)).toThrow(/n: /);
+    expect(() => verifySignedToken(signedWith(key, header, 'not json'), 'thing', schema)).toThrow();
   });
 
   it('of any text give an error of trust and nothing else', () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.stringMatching(/^[\w-]*\.[\w-]*\.[\w-]*$/)), (text) => {
-        expect(() => openToken(text, 'thing', schema)).toThrow(expect.objectContaining({ kind: 'untrusted' }));
+        expect(() => verifySignedToken(text, 'thing', schema)).toThrow(expect.objectContaining({ kind: 'untrusted' }));
       }),
     );
   });
 
   it('over the bound are neither read nor made', () => {
-    expect(() => openToken('a'.repeat(TOKEN_CHARS_MAX + 1), 'thing', schema)).toThrow(/characters/);
+    expect(() => verifySignedToken('a'.repeat(TOKEN_CHARS_MAX + 1), 'thing', schema)).toThrow(/characters/);
     expect(() => signToken(key, 'thing', { account: 'a'.repeat(TOKEN_CHARS_MAX), n: 1 })).toThrow(/would be refused/);
   });
 });

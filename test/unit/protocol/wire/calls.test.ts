@@ -6,9 +6,9 @@ import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/
 import type { Host } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader } from '../../../../protocol/wire/bulk.js';
 import { defineChannel, type MessageChannel, openChannel, serveChannel } from '../../../../protocol/wire/channel.js';
-import { CALL_STREAM_IDLE_MS, LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
-import { Quota } from '../../../../protocol/wire/quota.js';
-import { answer, call, defineCall, serveCalls } from '../../../../protocol/wire/rpc.js';
+import { CALL_STREAM_IDLE_MS, PROTOCOL_LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import { PeerRateLimiter } from '../../../../protocol/wire/quota.js';
+import { callPeer, defineCall, defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { connect, Hosts, soon } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { type Deferred, deferred, HandClock } from '../../../fixtures/protocol/wire/fixture.js';
 
@@ -40,14 +40,14 @@ describe('calls', () => {
   it('bring the answer, and the server knows who asks', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
-      answer(greet, async ({ name }, { peer }) => ({ text: `hello ${name} at ${peer}` })),
+      defineRpcHandler(greet, async ({ name }, { peer }) => ({ text: `hello ${name} at ${peer}` })),
     ]);
-    expect(await call(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: `hello Ada at ${a.peerId}` });
+    expect(await callPeer(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: `hello Ada at ${a.peerId}` });
   });
 
   it('use one stream one after another, and never more streams at once than allowed', async () => {
     const [a, b] = await pair();
-    await serveCalls(serving(b), 'directory', [answer(greet, async ({ name }) => ({ text: name }))]);
+    await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
     let opened = 0;
     const counting: Pick<Host, 'openStream'> = {
       openStream: (...given) => {
@@ -55,21 +55,21 @@ describe('calls', () => {
         return a.openStream(...given);
       },
     };
-    for (let i = 0; i < 20; i++) await call(counting, b.peerId, greet, { name: `${i}` });
+    for (let i = 0; i < 20; i++) await callPeer(counting, b.peerId, greet, { name: `${i}` });
     expect(opened).toBe(1);
-    const many = Array.from({ length: 500 }, (_, i) => call(counting, b.peerId, greet, { name: `${i}` }));
+    const many = Array.from({ length: 500 }, (_, i) => callPeer(counting, b.peerId, greet, { name: `${i}` }));
     expect((await Promise.all(many)).map((reply) => reply.text)).toEqual(many.map((_, i) => `${i}`));
-    expect(opened).toBeLessThanOrEqual(LIMITS.directory.outboundStreamsMax);
+    expect(opened).toBeLessThanOrEqual(PROTOCOL_LIMITS.directory.outboundStreamsMax);
   });
 
   it('bring the other side’s error by its code, with its data', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
-      answer(greet, async ({ name }) => {
+      defineRpcHandler(greet, async ({ name }) => {
         throw testErrors('full', { name });
       }),
     ]);
-    await expect(call(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({
+    await expect(callPeer(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({
       code: 'test-calls/full',
       kind: 'too-many',
       message: 'No room for Ada.',
@@ -82,11 +82,11 @@ describe('calls', () => {
     const logged: object[] = [];
     const log: Logger = { ...silentLogger, error: (data) => logged.push(data) };
     await serveCalls(serving(b, log), 'directory', [
-      answer(greet, async () => {
+      defineRpcHandler(greet, async () => {
         throw new Error('secret path /var/x');
       }),
     ]);
-    const error = await call(a, b.peerId, greet, { name: 'Ada' }).catch((thrown: unknown) => thrown);
+    const error = await callPeer(a, b.peerId, greet, { name: 'Ada' }).catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'wire/internal' });
     expect(String(error)).not.toContain('secret');
     expect(logged).toHaveLength(1);
@@ -94,32 +94,34 @@ describe('calls', () => {
 
   it('that the server does not know, or that are not as agreed, are refused by name; the stream goes on', async () => {
     const [a, b] = await pair();
-    await serveCalls(serving(b), 'directory', [answer(greet, async ({ name }) => ({ text: name }))]);
-    await expect(call(a, b.peerId, unheard, {})).rejects.toMatchObject({ code: 'wire/unknown-method' });
+    await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
+    await expect(callPeer(a, b.peerId, unheard, {})).rejects.toMatchObject({ code: 'wire/unknown-method' });
     const wrong = defineCall({ ...greet, request: z.object({ nom: z.string() }) });
-    await expect(call(a, b.peerId, wrong, { nom: 'Ada' })).rejects.toMatchObject({ code: 'wire/malformed' });
-    await expect(call(a, b.peerId, greet, { name: '' })).rejects.toMatchObject({ code: 'wire/malformed' });
-    expect(await call(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: 'Ada' });
+    await expect(callPeer(a, b.peerId, wrong, { nom: 'Ada' })).rejects.toMatchObject({ code: 'wire/malformed' });
+    await expect(callPeer(a, b.peerId, greet, { name: '' })).rejects.toMatchObject({ code: 'wire/malformed' });
+    expect(await callPeer(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: 'Ada' });
   });
 
   it('whose answer is not as agreed are refused', async () => {
     const [a, b] = await pair();
     const loose = defineCall({ ...greet, response: z.object({ other: z.number() }) });
-    await serveCalls(serving(b), 'directory', [answer(loose, async () => ({ other: 1 }))]);
-    await expect(call(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({ code: 'wire/malformed' });
+    await serveCalls(serving(b), 'directory', [defineRpcHandler(loose, async () => ({ other: 1 }))]);
+    await expect(callPeer(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({ code: 'wire/malformed' });
   });
 
   it('too large are refused before they are sent, by the server by their length, and as answers', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
-      answer(greet, async ({ name }) => ({ text: name.repeat(name === 'x' ? LIMITS.directory.messageBytesMax : 1) })),
+      defineRpcHandler(greet, async ({ name }) => ({
+        text: name.repeat(name === 'x' ? PROTOCOL_LIMITS.directory.messageBytesMax : 1),
+      })),
     ]);
-    const large = 'y'.repeat(LIMITS.directory.messageBytesMax);
-    await expect(call(a, b.peerId, greet, { name: large })).rejects.toMatchObject({ code: 'wire/too-large' });
-    await expect(call(a, b.peerId, greet, { name: 'x' })).rejects.toMatchObject({ code: 'wire/too-large' });
+    const large = 'y'.repeat(PROTOCOL_LIMITS.directory.messageBytesMax);
+    await expect(callPeer(a, b.peerId, greet, { name: large })).rejects.toMatchObject({ code: 'wire/too-large' });
+    await expect(callPeer(a, b.peerId, greet, { name: 'x' })).rejects.toMatchObject({ code: 'wire/too-large' });
 
     const stream = await a.openStream(b.peerId, PROTOCOLS.directory, soon());
-    await stream.write(encodeFrame(Buffer.alloc(LIMITS.directory.messageBytesMax + 1)));
+    await stream.write(encodeFrame(Buffer.alloc(PROTOCOL_LIMITS.directory.messageBytesMax + 1)));
     const reply = await new FrameReader(stream).readFrame(10_000);
     expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
   });
@@ -140,11 +142,11 @@ describe('calls', () => {
     const [a, b] = await pair();
     const clock = new HandClock();
     const join = defineCall({ protocol: 'join', name: 'x', request: z.object({}), response: z.object({}) });
-    await serveCalls({ host: b, clock, log: silentLogger }, 'join', [answer(join, async () => ({}))]);
-    for (let i = 0; i < LIMITS.join.callsPerMinuteMax; i++) await call(a, b.peerId, join, {});
-    await expect(call(a, b.peerId, join, {})).rejects.toMatchObject({ code: 'wire/too-many' });
+    await serveCalls({ host: b, clock, log: silentLogger }, 'join', [defineRpcHandler(join, async () => ({}))]);
+    for (let i = 0; i < PROTOCOL_LIMITS.join.callsPerMinuteMax; i++) await callPeer(a, b.peerId, join, {});
+    await expect(callPeer(a, b.peerId, join, {})).rejects.toMatchObject({ code: 'wire/too-many' });
     clock.mono += 60_000;
-    expect(await call(a, b.peerId, join, {})).toEqual({});
+    expect(await callPeer(a, b.peerId, join, {})).toEqual({});
   });
 
   it('without an answer end at the deadline on both sides', async () => {
@@ -152,21 +154,21 @@ describe('calls', () => {
     const [near, far] = [new HandClock(), new HandClock()];
     const asked = deferred<AbortSignal>();
     await serveCalls({ host: b, clock: far, log: silentLogger }, 'directory', [
-      answer(greet, async (_request, { signal }) => {
+      defineRpcHandler(greet, async (_request, { signal }) => {
         asked.resolve(signal);
         return new Promise<never>(() => {});
       }),
     ]);
-    const first = call(a, b.peerId, greet, { name: 'Ada' }, undefined, near);
+    const first = callPeer(a, b.peerId, greet, { name: 'Ada' }, undefined, near);
     const signal = await asked.promise;
-    far.pass(LIMITS.directory.deadlineMs);
+    far.pass(PROTOCOL_LIMITS.directory.deadlineMs);
     await expect(first).rejects.toMatchObject({ code: 'wire/timeout' });
     expect(signal.aborted).toBe(true);
 
-    const second = call(a, b.peerId, greet, { name: 'Ada' }, undefined, near);
+    const second = callPeer(a, b.peerId, greet, { name: 'Ada' }, undefined, near);
     second.catch(() => {});
     await sleep(systemClock, 20);
-    near.pass(LIMITS.directory.deadlineMs);
+    near.pass(PROTOCOL_LIMITS.directory.deadlineMs);
     await expect(second).rejects.toMatchObject({ code: 'wire/timeout' });
   });
 
@@ -174,17 +176,17 @@ describe('calls', () => {
     const [a, b] = await pair();
     const asked = deferred();
     await serveCalls(serving(b), 'directory', [
-      answer(greet, async () => {
+      defineRpcHandler(greet, async () => {
         asked.resolve();
         return new Promise<never>(() => {});
       }),
     ]);
     const caller = new AbortController();
-    const waiting = call(a, b.peerId, greet, { name: 'Ada' }, caller.signal);
+    const waiting = callPeer(a, b.peerId, greet, { name: 'Ada' }, caller.signal);
     await asked.promise;
     caller.abort(new Error('never mind'));
     await expect(waiting).rejects.toThrow('never mind');
-    await expect(call(a, b.peerId, greet, { name: 'Ada' }, caller.signal)).rejects.toThrow('never mind');
+    await expect(callPeer(a, b.peerId, greet, { name: 'Ada' }, caller.signal)).rejects.toThrow('never mind');
   });
 
   it('under way when the connection is lost fail, and work again after a new one', async () => {
@@ -192,28 +194,28 @@ describe('calls', () => {
     const asked = deferred();
     let hanging = true;
     await serveCalls(serving(b), 'directory', [
-      answer(greet, async ({ name }) => {
+      defineRpcHandler(greet, async ({ name }) => {
         asked.resolve();
         return hanging ? new Promise<never>(() => {}) : { text: name };
       }),
     ]);
-    const lost = call(a, b.peerId, greet, { name: 'Ada' });
+    const lost = callPeer(a, b.peerId, greet, { name: 'Ada' });
     await asked.promise;
     await b.disconnect(a.peerId);
     await expect(lost).rejects.toMatchObject({ kind: 'unavailable' });
     hanging = false;
     await connect(a, b);
-    expect(await call(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: 'Ada' });
+    expect(await callPeer(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: 'Ada' });
   });
 
   it('to a peer without a connection fail at once', async () => {
     const [a, b] = [await hosts.start(), await hosts.start()];
-    await expect(call(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({ code: 'host/not-connected' });
+    await expect(callPeer(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({ code: 'host/not-connected' });
   });
 
   it('leave no idle stream behind for longer than agreed', async () => {
     const [a, b] = await pair();
-    await serveCalls(serving(b), 'directory', [answer(greet, async ({ name }) => ({ text: name }))]);
+    await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
     const clock = new HandClock();
     let opened = 0;
     const counting: Pick<Host, 'openStream'> = {
@@ -222,16 +224,16 @@ describe('calls', () => {
         return a.openStream(...given);
       },
     };
-    await call(counting, b.peerId, greet, { name: '1' }, undefined, clock);
+    await callPeer(counting, b.peerId, greet, { name: '1' }, undefined, clock);
     clock.pass(CALL_STREAM_IDLE_MS);
-    await call(counting, b.peerId, greet, { name: '2' }, undefined, clock);
+    await callPeer(counting, b.peerId, greet, { name: '2' }, undefined, clock);
     expect(opened).toBe(2);
   });
 });
 
 describe('a quota', () => {
   it('refills evenly, apart for each peer, and forgets the one unheard longest', () => {
-    const quota = new Quota({ perMinute: 2, peersMax: 2 });
+    const quota = new PeerRateLimiter({ perMinute: 2, peersMax: 2 });
     expect([quota.take('a', 0), quota.take('a', 0), quota.take('a', 0), quota.take('b', 0)]).toEqual([
       true,
       true,
@@ -300,7 +302,7 @@ describe('channels', () => {
     await expect(channel.send({ n: 'one' } as unknown as { n: number })).rejects.toMatchObject({
       code: 'wire/malformed',
     });
-    const pad = 'x'.repeat(LIMITS.register.messageBytesMax);
+    const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax);
     await expect(channel.send({ n: 1, pad })).rejects.toMatchObject({ code: 'wire/too-large' });
 
     const raw = await a.openStream(b.peerId, PROTOCOLS.register, soon());
@@ -314,12 +316,12 @@ describe('channels', () => {
     await serveChannel({ host: b, clock: systemClock }, def, async () => done.promise);
     const clock = new HandClock();
     const channel = await openChannel(a, b.peerId, def, undefined, clock);
-    const pad = 'x'.repeat(LIMITS.register.messageBytesMax - 100);
+    const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax - 100);
     const sends = Array.from({ length: 400 }, (_, n) => channel.send({ n, pad: n < 20 ? pad : '' }));
     const results = Promise.allSettled(sends);
     await expect(sends.at(-1)).rejects.toMatchObject({ code: 'wire/too-many' });
     await sleep(systemClock, 50);
-    clock.pass(LIMITS.register.deadlineMs);
+    clock.pass(PROTOCOL_LIMITS.register.deadlineMs);
     const rejected = (await results).filter((result) => result.status === 'rejected');
     expect(rejected.length).toBeGreaterThan(144);
     expect(channel.closed).toBe(true);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { derivedId, entityIdSchema, IdSource } from '../../../../protocol/wire/ids.js';
+import { deriveEntityId, entityIdSchema, IdSource } from '../../../../protocol/wire/ids.js';
 import { deferred, HandClock, MemoryStore, seededRandom, settled } from '../../../fixtures/protocol/wire/fixture.js';
 import { partsOfId } from './parts-of-id.js';
 
@@ -265,10 +265,10 @@ describe('derived ids', () => {
         fc.stringMatching(/^[0-9a-f]{16}$/),
         fc.array(fc.oneof(fc.string(), fc.integer())),
         (parent, position) => {
-          const id = derivedId(parent, ...position);
-          expect(id).toBe(derivedId(parent, ...position));
+          const id = deriveEntityId(parent, ...position);
+          expect(id).toBe(deriveEntityId(parent, ...position));
           expect(entityIdSchema.safeParse(id).success).toBe(true);
-          expect(derivedId(parent, ...position, 0)).not.toBe(id);
+          expect(deriveEntityId(parent, ...position, 0)).not.toBe(id);
         },
       ),
     );
@@ -277,8 +277,12 @@ describe('derived ids', () => {
   it('tell positions apart that look alike when joined', () => {
     const parent = '0123456789abcdef';
     expect(
-      new Set([derivedId(parent, 'a', 'b'), derivedId(parent, 'ab'), derivedId(parent, 1), derivedId(parent, '1')])
-        .size,
+      new Set([
+        deriveEntityId(parent, 'a', 'b'),
+        deriveEntityId(parent, 'ab'),
+        deriveEntityId(parent, 1),
+        deriveEntityId(parent, '1'),
+      ]).size,
     ).toBe(4);
   });
 });

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { homeErrors } from '../../../../../node/network/homes/home-errors.js';
+import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
 import { type Door, openDoor } from '../../../../fixtures/node/api/auth/door.js';
 import { makeClientFolder } from '../../../../fixtures/node/web/client-folder.js';
 
@@ -270,7 +270,7 @@ describe('in a network', () => {
   it('an account that moved: 410 to programs, the way to its home to pages, and the cookie stays', async () => {
     let moved = false;
     const whenHere = async () => {
-      if (moved) throw homeErrors('moved');
+      if (moved) throw accountHomeErrors('moved');
     };
     const networked = await openDoor({ clientFolder: client, server: { whenHere, networkUrl: () => network } });
     const browser = networked.browser();

@@ -3,8 +3,8 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DatasetFiles } from '../../../../../node/data/datasets/dataset-files.js';
-import { LINGER_MS, REFETCH_MS } from '../../../../../protocol/blobs/read-through.js';
-import { nextTurn } from '../../../../../protocol/runtime/clock.js';
+import { FETCH_LINGER_MS, REFETCH_DELAY_MS } from '../../../../../protocol/blobs/read-through.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { content, MiB, put, someBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -82,7 +82,7 @@ describe('a dataset that is only elsewhere', () => {
     await expect(fetches[0]).rejects.toMatchObject({ code: 'blobs/unavailable' });
     await addHolder('b');
     await untilReleased();
-    clock.advance(REFETCH_MS);
+    clock.advance(REFETCH_DELAY_MS);
     await whole;
   });
 
@@ -107,7 +107,7 @@ describe('a dataset that is only elsewhere', () => {
   it('is not fetched further when nobody reads it any more', async () => {
     hangsAfter('a', 3);
     await expectRange(await open(), 0, 10);
-    clock.advance(LINGER_MS);
+    clock.advance(FETCH_LINGER_MS);
     await expect(fetches[0]).rejects.toThrow('nobody reads it');
   });
 
@@ -126,5 +126,5 @@ describe('a dataset that is only elsewhere', () => {
 async function untilReleased(): Promise<void> {
   await here.fetcher.stop();
   await here.serve();
-  await nextTurn();
+  await yieldToEventLoop();
 }

@@ -4,22 +4,22 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { LocalJobActivity } from '../../../../../node/data/datasets/activity.js';
 import type { ContentsQuery } from '../../../../../node/data/datasets/contents.js';
 import { UPDATE_TIME_SLACK_MS } from '../../../../../node/data/datasets/contents.js';
-import type { JobActivity } from '../../../../../node/data/datasets/facts.js';
-import { type JobQuery, newestFirst, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
-import { type JobState, jobState, type LocalJobState } from '../../../../../node/data/datasets/job-state.js';
+import type { JobActivity } from '../../../../../node/data/datasets/item-info.js';
+import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
+import { getJobState, type JobState, type LocalJobState } from '../../../../../node/data/datasets/job-state.js';
 import { listItems } from '../../../../../node/data/datasets/listing.js';
-import { longPage } from '../../../../../node/data/datasets/long-lists.js';
-import { Backlog, RECORDS_PER_TURN } from '../../../../../node/data/histories/backlog.js';
+import { listItemsLazily } from '../../../../../node/data/datasets/long-lists.js';
+import { INDEX_RECORDS_PER_BATCH, IndexBacklog } from '../../../../../node/data/histories/backlog.js';
 import { Histories } from '../../../../../node/data/histories/histories.js';
-import { RowBlocks } from '../../../../../node/data/histories/row-blocks.js';
-import { historyChangedAt, historyStats } from '../../../../../node/data/histories/stats.js';
-import { patchesOf } from '../../../../../protocol/account/entries.js';
-import { type Draft, stampOf } from '../../../../../protocol/account/entry.js';
+import { HistoryRowBlocks } from '../../../../../node/data/histories/row-blocks.js';
+import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
+import { entryToPatches } from '../../../../../protocol/account/entries.js';
+import { type DraftEntry, getWriteStamp } from '../../../../../protocol/account/entry.js';
 import type { HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';
-import { hybridTime } from '../../../../../protocol/log/hybrid-clock.js';
-import { Outlines } from '../../../../../protocol/log/outline.js';
-import { FoldedView } from '../../../../../protocol/log/view.js';
-import { nextTurn } from '../../../../../protocol/runtime/clock.js';
+import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
+import { RecordIndex } from '../../../../../protocol/log/record-index.js';
+import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import {
   ACCOUNT,
@@ -44,7 +44,7 @@ const history = fc.constantFrom(HISTORY, ...HISTORIES);
 const hid = fc.constantFrom(1, 2, 3, 255, 256, 257, 600, 5000);
 const content = fc.nat(2).map((number) => holding(BLOBS[number] as string, 5 + number));
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) =>
-  fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<Draft['payload']>;
+  fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<DraftEntry['payload']>;
 const marks = { deleted: fc.boolean(), visible: fc.boolean(), name: fc.constantFrom('x', 'y') };
 const element = fc.oneof(
   { weight: 3, arbitrary: dataset.map((id) => ({ identifier: id, kind: 'dataset', id })) },
@@ -53,9 +53,9 @@ const element = fc.oneof(
 const elements = fc.array(element, { maxLength: 2 });
 const rank = { epoch: fc.nat(1), attempt: fc.integer({ min: 1, max: 2 }) };
 const entry = (type: string, fields: Record<string, fc.Arbitrary<unknown>>, optional = some({})) =>
-  fc.tuple(fc.record(fields), optional).map(([must, may]) => ({ type, payload: { ...must, ...may } }) as Draft);
+  fc.tuple(fc.record(fields), optional).map(([must, may]) => ({ type, payload: { ...must, ...may } }) as DraftEntry);
 
-const draft: fc.Arbitrary<Draft> = fc.oneof(
+const draft: fc.Arbitrary<DraftEntry> = fc.oneof(
   fc
     .tuple(dataset, hid, history, content)
     .map(([id, at, history, content]) => datasetCreated(id, at, { history, content })),
@@ -117,7 +117,7 @@ const query: fc.Arbitrary<ContentsQuery> = fc
   .map(([filters, rest]) => ({ q: filters.map(([name]) => name), qv: filters.map(([, value]) => value), ...rest }));
 
 type Step =
-  | { draft: Draft; written: number }
+  | { draft: DraftEntry; written: number }
   | { job: string; state: LocalJobState['state'] | 'forgotten' }
   | { history: string; query: ContentsQuery };
 
@@ -130,7 +130,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 function world() {
   const clock = manualClock();
-  const view = new FoldedView(ACCOUNT);
+  const view = new MaterialisedAccountView(ACCOUNT);
   const locals = new Map<string, LocalJobState>();
   const changes = new Listeners<{ account: string; job: string; state: JobState }>();
   const forgotten = new Listeners<{ account: string; job: string }>();
@@ -144,9 +144,9 @@ function world() {
   });
   /** It cannot be followed, so all that is asked with it is worked out anew. */
   const walking: JobActivity = { local: (id) => activity.local(id), touchedAt: (id) => activity.touchedAt(id) };
-  const apply = ({ type, payload }: Draft, written: number) => {
-    const stamp = stampOf({ time: hybridTime(START + written, 0), writer: hex(1) });
-    for (const patch of patchesOf(type, payload)) view.apply(patch, stamp, clock.ms);
+  const apply = ({ type, payload }: DraftEntry, written: number) => {
+    const stamp = getWriteStamp({ time: formatHybridTime(START + written, 0), writer: hex(1) });
+    for (const patch of entryToPatches(type, payload)) view.apply(patch, stamp, clock.ms);
     if (type !== 'job.outcome') return;
     locals.delete(String(payload.id));
     changes.tell({ account: ACCOUNT, job: String(payload.id), state: 'ok' });
@@ -169,8 +169,8 @@ function world() {
 function expectAgreement({ view, activity, walking }: ReturnType<typeof world>, id: string, query: ContentsQuery) {
   const record = view.get('history', id) as HistoryRecord;
   const [kept, walked] = [activity, walking].map((by) => {
-    const changedAt = historyChangedAt(view, record, by);
-    const { idRuns: _, ids, ...stats } = historyStats(view, record, by);
+    const changedAt = getHistoryUpdateTime(view, record, by);
+    const { idRuns: _, ids, ...stats } = computeHistoryStats(view, record, by);
     const lists = [
       listItems(view, [id], query, by),
       listItems(view, [id], {}, by),
@@ -180,9 +180,9 @@ function expectAgreement({ view, activity, walking }: ReturnType<typeof world>, 
   });
   expect(kept).toEqual(walked);
 
-  const state = (one: JobRecord) => jobState(one, activity.local(one.id));
+  const state = (one: JobRecord) => getJobState(one, activity.local(one.id));
   for (const orderBy of ['create_time', 'update_time'] as const) {
-    const all = [...view.list('job')].sort(newestFirst(orderBy));
+    const all = [...view.list('job')].sort(compareJobsNewestFirst(orderBy));
     const select = (more: Partial<JobQuery>) => selectJobs(view, { orderBy, ...more }, state);
     expect(select({ offset: 1, limit: 1 })).toEqual(all.slice(1, 2));
     expect(select({ states: ['ok', 'new'] })).toEqual(all.filter((one) => ['ok', 'new'].includes(state(one))));
@@ -211,7 +211,7 @@ it('the totals of a history gather no id until the ids are read', async () => {
   const { view, activity, clock, apply } = world();
   apply(datasetCreated(hex(0xc0), 1, { content: holding('a-blob') }), 1);
   const histories = new Histories({ log: (await openTestLog()).log, ids: { next: () => '' }, clock, activity });
-  const idRuns = vi.spyOn(RowBlocks.prototype, 'idRuns');
+  const idRuns = vi.spyOn(HistoryRowBlocks.prototype, 'idRuns');
   onTestFinished(() => idRuns.mockRestore());
   const stats = histories.stats(view, view.get('history', HISTORY) as HistoryRecord);
   expect([stats.count, idRuns.mock.calls]).toEqual([1, []]);
@@ -227,7 +227,7 @@ it('`related` finds an item, what it was made from and what was made of it', asy
     apply(datasetCreated(hex(0xc0 + hid), hid, { job: hex(0xe0 + hid), output: 'out' }), hid);
   }
   const hids = async (query: ContentsQuery) =>
-    Array.from((await longPage(view, [HISTORY], query, activity)).items, ({ hid }) => hid);
+    Array.from((await listItemsLazily(view, [HISTORY], query, activity)).items, ({ hid }) => hid);
   expect(await hids({ q: ['related'], qv: ['2'] })).toEqual([1, 2, 3]);
   expect(await hids({ q: ['hid-gt', 'related-eq'], qv: ['2', '3'], order: 'name,hid-dsc' })).toHaveLength(2);
 });
@@ -235,7 +235,7 @@ it('`related` finds an item, what it was made from and what was made of it', asy
 it('indexes that are made in pieces miss nothing that changes between the pieces', () => {
   const [one, other] = HISTORIES as [string, string];
   const outline = (number: number, history: string) => ({ id: hex(number), history, from: [`job/${history}`] });
-  const outlines = new Outlines();
+  const outlines = new RecordIndex();
   outlines.load(
     'dataset',
     Array.from({ length: 5000 }, (_, number) => outline(number, one)),
@@ -259,34 +259,34 @@ it('a backlog takes one slice in a turn however many wait, and ends although mor
   const add = (count: number) => {
     for (let left = count; left > 0; left--) ids.add(String(made++));
   };
-  add(5 * RECORDS_PER_TURN);
-  const backlog = new Backlog([{ ids, look: () => seen++ }]);
+  add(5 * INDEX_RECORDS_PER_BATCH);
+  const backlog = new IndexBacklog([{ ids, look: () => seen++ }]);
   let isOver = false;
   const waiting = Promise.all([backlog.shorten(), backlog.shorten()]).then(() => {
     isOver = true;
   });
   for (let turn = 0; turn < 10 && !isOver; turn++) {
     const before = seen;
-    await nextTurn();
+    await yieldToEventLoop();
     most = Math.max(most, seen - before);
-    add(2 * RECORDS_PER_TURN);
+    add(2 * INDEX_RECORDS_PER_BATCH);
   }
-  expect({ isOver, most }).toEqual({ isOver: true, most: RECORDS_PER_TURN });
+  expect({ isOver, most }).toEqual({ isOver: true, most: INDEX_RECORDS_PER_BATCH });
   await waiting;
 });
 
 it('a record that could not be read is tried again', async () => {
-  const ids = new Set(Array.from({ length: 2 * RECORDS_PER_TURN }, (_, number) => String(number)));
+  const ids = new Set(Array.from({ length: 2 * INDEX_RECORDS_PER_BATCH }, (_, number) => String(number)));
   const seen = new Set<string>();
   let isBroken = true;
   const look = (id: string) => {
     if (isBroken && id === '7') throw new Error('the disk fails');
     seen.add(id);
   };
-  const backlog = new Backlog([{ ids, look }]);
+  const backlog = new IndexBacklog([{ ids, look }]);
   await expect(backlog.shorten()).rejects.toThrow('the disk fails');
   isBroken = false;
   await backlog.shorten();
   backlog.clear();
-  expect(seen.size).toBe(2 * RECORDS_PER_TURN);
+  expect(seen.size).toBe(2 * INDEX_RECORDS_PER_BATCH);
 });

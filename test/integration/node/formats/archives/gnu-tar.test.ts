@@ -14,8 +14,8 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { entriesInTar, tarOf } from '../../../../../node/formats/archives/tar.js';
-import { windowOver } from '../../../../../node/formats/datatypes/sniffing/file-window.js';
+import { readTarEntries, streamTarArchive } from '../../../../../node/formats/archives/tar.js';
+import { createLimitedBufferReader } from '../../../../../node/formats/datatypes/sniffing/file-window.js';
 import { tarMembers } from '../../../../../node/formats/datatypes/sniffing/tar-members.js';
 
 const FOLDER = 'd'.repeat(80);
@@ -45,10 +45,10 @@ describe('archives written by GNU tar', () => {
     const names = expected.map(([path]) => path);
     const bytes = execFileSync('tar', ['-cf-', `--format=${format}`, '--no-recursion', ...names], { cwd });
     const found = [];
-    for await (const { path, kind, link, content } of entriesInTar(Readable.from(bytes)))
+    for await (const { path, kind, link, content } of readTarEntries(Readable.from(bytes)))
       found.push([path, kind, link, await text(content)]);
     expect(found).toEqual(expected);
-    expect((await tarMembers(windowOver(bytes))).map(({ name }) => name)).toEqual(names);
+    expect((await tarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(names);
   });
 
   it('are read past a sparse file whose map fills several blocks', async () => {
@@ -57,12 +57,14 @@ describe('archives written by GNU tar', () => {
       truncateSync(join(cwd, 'sparse'), hole * 2 ** 20);
     }
     const bytes = execFileSync('tar', ['-Scf-', '--format=gnu', 'sparse', 'ü'], { cwd });
-    expect((await tarMembers(windowOver(bytes))).map(({ name }) => name)).toEqual(['sparse', 'ü']);
+    expect((await tarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(['sparse', 'ü']);
   });
 
   it.each(['gnu', 'pax'])('give a size above 8 GiB in the %s format', async (format) => {
     const head = execFileSync('sh', ['-c', `tar -cf- --format=${format} large | head -c 2048`], { cwd });
-    expect(await tarMembers(windowOver(head))).toEqual([{ name: 'large', size: LARGE_BYTES, isFile: true }]);
+    expect(await tarMembers(createLimitedBufferReader(head))).toEqual([
+      { name: 'large', size: LARGE_BYTES, isFile: true },
+    ]);
   });
 });
 
@@ -70,12 +72,12 @@ describe('archives read by GNU tar', () => {
   const open = () => Readable.from(Buffer.from('data'));
 
   it.each(['a', 'ü', 'n'.repeat(100), `${'n'.repeat(99)}/a`, LONG_NAME])('keep the name %s', async (path) => {
-    const input = await buffer(tarOf([{ path, size: 4, open }]));
+    const input = await buffer(streamTarArchive([{ path, size: 4, open }]));
     expect(execFileSync('tar', ['-xOf-', path], { input, encoding: 'utf8' })).toBe('data');
   });
 
   it('keep a size above 8 GiB', async () => {
-    const { value } = await tarOf([{ path: 'large', size: LARGE_BYTES, open }]).next();
+    const { value } = await streamTarArchive([{ path: 'large', size: LARGE_BYTES, open }]).next();
     expect(spawnSync('tar', ['-tvf-'], { input: value ?? '', encoding: 'utf8' }).stdout).toContain(` ${LARGE_BYTES} `);
   });
 });

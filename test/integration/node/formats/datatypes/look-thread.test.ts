@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { lookInThread } from '../../../../../node/formats/datatypes/look-thread.js';
+import { createThreadedInspector } from '../../../../../node/formats/datatypes/inspection-thread.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
@@ -38,7 +38,7 @@ describe('looking at files while requests wait', () => {
     };
     return {
       here,
-      ...lookInThread(
+      ...createThreadedInspector(
         { datatypes, clock: systemClock },
         { entry: compileEntry('node/formats/datatypes/look-main.ts'), ...options },
       ),

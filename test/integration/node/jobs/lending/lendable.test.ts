@@ -3,15 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { whyNotDestination, whyNotTool } from '../../../../../node/jobs/lending/lendable.js';
-import { Routing } from '../../../../../node/jobs/routing/routing.js';
-import { toolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { checkDestinationOffloadable, checkToolOffloadable } from '../../../../../node/jobs/lending/lendable.js';
+import { JobRoutingRules } from '../../../../../node/jobs/routing/routing.js';
+import { createToolContext } from '../../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import type { DataTable } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import type { Tool, Toolbox } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
-import { loanRecords } from '../../../../../protocol/calls/lending.js';
+import { lentJobRecordsSchema } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, nextId } from '../../../../fixtures/node/jobs/world.js';
 import { Pair } from './pair.js';
@@ -68,7 +68,7 @@ async function busy(): Promise<Pair> {
 }
 
 async function run({ home }: Pair, id: string, inputs: JsonObject): Promise<string> {
-  const context = toolContext(await home.view(), HISTORY, { blobs: home.blobs, tables });
+  const context = createToolContext(await home.view(), HISTORY, { blobs: home.blobs, tables });
   const plan = planToolRun(toolbox, toolbox.tool(id) as Tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
   return (await home.jobs.submit(ANNA, plan.submissions, plan.implicit))[0]?.job ?? '';
@@ -159,7 +159,10 @@ it('the lender takes no case of a conditional but the one that it has checked, a
   const refusal = await pair.lender.offer('node-a', { ...offer, records: { ...records, job } });
   expect(refusal?.reason).toBe('its parameters are not those that its tool makes of them');
   const datasets = records.datasets.map((one) => ({ ...one, extension: "txt' x" }));
-  expect([records, { ...records, datasets }].map((one) => loanRecords.safeParse(one).success)).toEqual([true, false]);
+  expect([records, { ...records, datasets }].map((one) => lentJobRecordsSchema.safeParse(one).success)).toEqual([
+    true,
+    false,
+  ]);
 });
 
 describe('what is never lent', () => {
@@ -171,14 +174,14 @@ describe('what is never lent', () => {
     ['its tool is a part', 't', { action: 'source' }],
   ])('%s', (words, id, fields) => {
     const tool = () => ({ version: '1', action: 'command', ...fields }) as Tool;
-    expect(whyNotTool({ toolbox: { ...toolbox, tool } }, id, '1')).toContain(words);
+    expect(checkToolOffloadable({ toolbox: { ...toolbox, tool } }, id, '1')).toContain(words);
   });
 
   it('a job of a batch system, or one that the administrator sets up', () => {
-    const plain = Routing.none({ cores: 1, memoryMb: null, walltimeMs: null }).withoutRules;
-    expect(whyNotDestination(plain)).toBeUndefined();
+    const plain = JobRoutingRules.none({ cores: 1, memoryMb: null, walltimeMs: null }).withoutRules;
+    expect(checkDestinationOffloadable(plain)).toBeUndefined();
     for (const more of [{ runner: 'slurm' as const }, { env: { KEY: 'x' } }, { setUp: '. env.sh' }, { gpus: 1 }]) {
-      expect(whyNotDestination({ ...plain, ...more })).toBeDefined();
+      expect(checkDestinationOffloadable({ ...plain, ...more })).toBeDefined();
     }
   });
 });

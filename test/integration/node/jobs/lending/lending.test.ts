@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { ELSEWHERE_GRACE_MS } from '../../../../../node/jobs/handover/remote-runs.js';
-import { FETCH_MS_MIN, RENEW_MS } from '../../../../../node/jobs/lending/lender.js';
+import { REMOTE_JOB_GRACE_MS } from '../../../../../node/jobs/handover/remote-runs.js';
+import { LOAN_FETCH_TIMEOUT_MS_MIN, LOAN_RENEW_INTERVAL_MS } from '../../../../../node/jobs/lending/lender.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import { fromConf } from '../../../../fixtures/node/jobs/routing/support.js';
 import { ANNA, BERT } from '../../../../fixtures/node/jobs/world.js';
@@ -22,7 +22,7 @@ async function takenBack() {
   pair.isCut = true;
   pair.say({ routable: false });
   await pair.until(() => {
-    pair.clock.advance(ELSEWHERE_GRACE_MS / 4);
+    pair.clock.advance(REMOTE_JOB_GRACE_MS / 4);
     return pair.home.jobs.local(job)?.state === 'queued';
   });
   pair.home.fake.finish(first);
@@ -132,8 +132,8 @@ describe('a refusal', () => {
     pair.beforeBlob = () => Promise.reject(new Error('nobody has it'));
     const { job } = await pair.waiting();
     await pair.until(() => pair.peer.jobs.local(job));
-    pair.clock.setBy(FETCH_MS_MIN);
-    pair.clock.advance(RENEW_MS);
+    pair.clock.setBy(LOAN_FETCH_TIMEOUT_MS_MIN);
+    pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
     await pair.until(() => pair.givenBack.includes('its inputs did not arrive in time'));
     await isQueued(pair, job);
   });
@@ -196,7 +196,7 @@ describe('faults', () => {
   it('the lender is dead or cut off for long: the job runs at home, and the lender ends its run when it hears of that', async () => {
     const { pair, job } = await takenBack();
     pair.isCut = false;
-    pair.clock.advance(RENEW_MS);
+    pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
     await pair.peerIsFree();
     pair.finish(pair.home, job, 'at home');
     expect(await pair.outcome(job)).toMatchObject({ executor: 'node-a', attempt: 2 });
@@ -206,7 +206,7 @@ describe('faults', () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     pair.isCut = true;
-    pair.clock.advance(RENEW_MS);
+    pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
     pair.finish(pair.peer, job, 'behind the cut');
     await pair.until(() => pair.peer.jobs.local(job) === undefined);
     pair.isCut = false;

@@ -2,14 +2,14 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
-import { outputsOf } from '../../../../../node/jobs/dispatch/prepared-run.js';
-import { keepRun, stateFolder } from '../../../../../node/jobs/handler/run-state.js';
-import { Elsewhere } from '../../../../../node/jobs/handover/remote-runs.js';
-import type { Peer } from '../../../../../node/jobs/lending/choice.js';
+import { getDeclaredRunOutputs } from '../../../../../node/jobs/dispatch/prepared-run.js';
+import { runStateFolder, saveRun } from '../../../../../node/jobs/handler/run-state.js';
+import { RemoteJobMonitor } from '../../../../../node/jobs/handover/remote-runs.js';
+import type { LenderCandidate } from '../../../../../node/jobs/lending/choice.js';
 import { Lender, type LenderOptions } from '../../../../../node/jobs/lending/lender.js';
-import { Offloader } from '../../../../../node/jobs/lending/offloader.js';
+import { JobOffloader } from '../../../../../node/jobs/lending/offloader.js';
 import type { RunEvents, RunSpec } from '../../../../../node/jobs/run-spec.js';
-import { type Offer, offerCall } from '../../../../../protocol/calls/lending.js';
+import { type LendingJobOffer, offerJobCall } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
@@ -19,8 +19,8 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 /** Its runs are found again by the next start, as real ones are. */
 class LastingExecutor extends FakeExecutor {
   override run(spec: RunSpec, events: RunEvents): boolean {
-    mkdirSync(stateFolder(spec.folder), { recursive: true });
-    keepRun({ spec, machineBoot: '', givenAt: 0 });
+    mkdirSync(runStateFolder(spec.folder), { recursive: true });
+    saveRun({ spec, machineBoot: '', givenAt: 0 });
     return super.run(spec, events);
   }
 
@@ -29,19 +29,19 @@ class LastingExecutor extends FakeExecutor {
   }
 }
 
-type Running = Lender | Offloader | Elsewhere;
+type Running = Lender | JobOffloader | RemoteJobMonitor;
 
 const pairs: Pair[] = [];
 
 export class Pair {
   readonly clock = new ManualClock();
-  readonly offers: Offer[] = [];
+  readonly offers: LendingJobOffer[] = [];
   /** The lender's reasons. The home may find out by asking before it hears one. */
   readonly givenBack: string[] = [];
   lenderOptions: LenderOptions = { slots: 1, mayHoldFrom: null };
   maySendTo: string[] | null = null;
   /** What the coordinator says of the lender. */
-  status: Peer = { peerId: 'node-b', name: 'Lyon', state: 'serving', routable: true, slots: 2, running: 0 };
+  status: LenderCandidate = { peerId: 'node-b', name: 'Lyon', state: 'serving', routable: true, slots: 2, running: 0 };
   isCut = false;
   /** Between the answer about a slot and the offer, after the offer was taken, and before a blob travels. */
   beforeOffer = async () => {};
@@ -73,7 +73,7 @@ export class Pair {
     home.deps = { ...home.deps, clock, bringBlob: (_account, blob) => this.copy(blob, peer, home) };
     await home.open();
     const onChange = (listener: () => void) => this.changes.add(listener);
-    const elsewhere = new Elsewhere({
+    const elsewhere = new RemoteJobMonitor({
       ...{ jobs: home.jobs.across, clock, logger: silentLogger },
       ask: (_peer, jobs) =>
         this.over(() =>
@@ -85,7 +85,7 @@ export class Pair {
       peers: { status: () => this.status, onChange },
       coordinator: { registered: true, onChange },
     });
-    const offloader = new Offloader(
+    const offloader = new JobOffloader(
       {
         side: home.jobs.jobSide,
         line: {
@@ -93,7 +93,7 @@ export class Pair {
           offer: async (_peer, offer) => {
             this.offers.push(offer);
             await this.beforeOffer();
-            const sent = offerCall.request.parse(JSON.parse(JSON.stringify(offer)));
+            const sent = offerJobCall.request.parse(JSON.parse(JSON.stringify(offer)));
             const refusal = await this.over(() => this.lender.offer(home.node, sent));
             await this.afterOffer();
             return refusal;
@@ -141,7 +141,7 @@ export class Pair {
     await Promise.all([world.crash(), ...parts.map((part) => part.stop())]);
   }
 
-  say(status: Partial<Peer>): void {
+  say(status: Partial<LenderCandidate>): void {
     this.status = { ...this.status, ...status };
     this.changes.tell();
   }
@@ -187,7 +187,7 @@ export class Pair {
   /** Its run ends well, with this text as its output. */
   finish(world: World, job: string, text: string): void {
     const spec = world.fake.runs.find((run) => run.spec.job === job)?.spec;
-    const [output] = spec ? outputsOf(spec) : [];
+    const [output] = spec ? getDeclaredRunOutputs(spec) : [];
     if (output === undefined) throw new Error(`${job} does not run at ${world.node}`);
     const { name, file, extension } = output;
     mkdirSync(dirname(file), { recursive: true });

@@ -3,16 +3,16 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { HeldBundles } from '../../../../../node/network/bundles/held.js';
+import { LocalBundleStore } from '../../../../../node/network/bundles/held.js';
 import { BundleInstaller } from '../../../../../node/network/bundles/installer.js';
-import type { LocalTools } from '../../../../../node/network/bundles/local-tools.js';
-import { publish } from '../../../../../node/network/bundles/publisher.js';
-import { type Source, sourcesOf } from '../../../../../node/network/bundles/sources.js';
+import type { LocalToolboxAccess } from '../../../../../node/network/bundles/local-tools.js';
+import { publishBundle } from '../../../../../node/network/bundles/publisher.js';
+import { type BundleSource, listBundleSources } from '../../../../../node/network/bundles/sources.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import { ReferenceData } from '../../../../../node/toolbox/data-tables/reference-data.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
-import { askHeld } from '../../../../../protocol/blobs/held.js';
+import { queryHeldBlobs } from '../../../../../protocol/blobs/held.js';
 import { serveBlobs } from '../../../../../protocol/blobs/serve.js';
 import { systemClock as clock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
@@ -37,7 +37,7 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
   const tables = createDataTables(tablesPlace);
   const references = new ReferenceData({ tables, store: new MemoryStore(), clock, log }, { peerId: name });
   const capabilities = { references, refresh: () => {} };
-  const local: LocalTools = {
+  const local: LocalToolboxAccess = {
     datatypes,
     toolbox,
     tables,
@@ -47,21 +47,21 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
     toolFolders: () => [],
     createPrograms: async () => [],
   };
-  const held = new HeldBundles({ store, log }, { dataFolder });
+  const held = new LocalBundleStore({ store, log }, { dataFolder });
   const installer = new BundleInstaller(
     { host: here.host, held, local, advertise: async () => {}, clock, log },
     { dataFolder, minFreeBytes },
   );
   await held.start();
   await installer.start();
-  const usable = async () => (await sourcesOf(local)).map((source) => source.name);
+  const usable = async () => (await listBundleSources(local)).map((source) => source.name);
   return { store, local, held, installer, usable };
 }
 
-async function requestFor(name: string, change = (source: Source) => source) {
-  const source = (await sourcesOf(publisher.local)).find((one) => one.name === name) as Source;
+async function requestFor(name: string, change = (source: BundleSource) => source) {
+  const source = (await listBundleSources(publisher.local)).find((one) => one.name === name) as BundleSource;
   const bundle = {
-    ...(await publish({ held: publisher.held, sign: () => SIGNATURE }, change(source), () => {}, signal)),
+    ...(await publishBundle({ held: publisher.held, sign: () => SIGNATURE }, change(source), () => {}, signal)),
     ...SIGNATURE,
   };
   return {
@@ -165,6 +165,6 @@ it('leaves storage.minFreeBytes free', async () => {
 
 it("a published file does not count as a copy of a user's equal file", async () => {
   const ids = (await requestFor(DATA)).bundle.files.map(({ blob }) => blob);
-  const { held } = await askHeld({ host: here.host, clock }, { peer: 'publisher', ids }, signal);
+  const { held } = await queryHeldBlobs({ host: here.host, clock }, { peer: 'publisher', ids }, signal);
   expect([...held]).toEqual([]);
 });

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
-import type { HeldBundle } from '../../../../../node/network/bundles/held.js';
+import type { LocalBundle } from '../../../../../node/network/bundles/held.js';
 import { drainCommand } from '../../../../../node/network/drain/command.js';
-import type { OfferResponse } from '../../../../../protocol/calls/bundles.js';
+import type { BundleOfferResponse } from '../../../../../protocol/calls/bundles.js';
 import { drive, driveUntil, HOUR_MS, smallWorld } from '../../../../fixtures/node/network/drain/world.js';
 
 const MINUTE_MS = 60_000;
-const GENOME: HeldBundle = {
+const GENOME: LocalBundle = {
   id: 'genome',
   name: 'data:all_fasta/g1',
   bytes: 1000,
@@ -17,7 +17,7 @@ const GENOME: HeldBundle = {
 };
 
 /** A member's response so many minutes into the drain. Undefined is no response. */
-type Member = (minutes: number) => OfferResponse | undefined;
+type Member = (minutes: number) => BundleOfferResponse | undefined;
 
 const response = (state: 'held' | 'wanted', receivedBytes = 0) => ({
   bundles: [{ id: GENOME.id, state }],
@@ -48,7 +48,7 @@ async function drain(members: Record<string, Member>) {
     peers: { list },
     discovery: {
       async offer(_bundles, _mode, asked) {
-        const responses = new Map<string, OfferResponse>();
+        const responses = new Map<string, BundleOfferResponse>();
         for (const { peer } of asked) {
           const given = members[peer]?.(elapsed());
           if (given) responses.set(peer, given);

@@ -3,40 +3,48 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { orderProblem, signReceipt } from '../../../../../coordinator/drains/receipts.js';
+import { findInventoryOrderError, signReceipt } from '../../../../../coordinator/drains/receipts.js';
 import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
-import type { Unsafe } from '../../../../../node/network/drain/handover.js';
-import { InventoryStep, pagesOf, takeInventory } from '../../../../../node/network/drain/inventory.js';
-import { JobsStep } from '../../../../../node/network/drain/jobs.js';
-import type { Left, StepContext } from '../../../../../node/network/drain/part.js';
-import { planText } from '../../../../../node/network/drain/plan.js';
-import { untilQuiet } from '../../../../../node/network/drain/quiet.js';
-import { ReceiptStep, readReceipt, receiptText } from '../../../../../node/network/drain/receipt.js';
-import { FORMER_RECEIPT_FILE, RECEIPT_FILE, ReceiptFile } from '../../../../../node/network/drain/receipt-file.js';
-import { filesThatStay, stayingText } from '../../../../../node/network/drain/staying.js';
-import { UploadsStep } from '../../../../../node/network/drain/uploads.js';
-import { ARRIVAL_WAIT_MS, Homes } from '../../../../../node/network/homes/homes.js';
+import type { UnsafeDataSummary } from '../../../../../node/network/drain/handover.js';
+import {
+  InventoryDrainStep,
+  listDrainInventory,
+  paginateInventory,
+} from '../../../../../node/network/drain/inventory.js';
+import { JobsDrainStep } from '../../../../../node/network/drain/jobs.js';
+import { formatLinkedFilesSummary, summarizeLinkedFiles } from '../../../../../node/network/drain/linked-files.js';
+import { formatDrainPlan } from '../../../../../node/network/drain/plan.js';
+import { waitUntilPagesStopPolling } from '../../../../../node/network/drain/quiet.js';
+import {
+  formatDrainReceiptSummary,
+  ReceiptDrainStep,
+  verifyOwnDrainReceipt,
+} from '../../../../../node/network/drain/receipt.js';
+import { OUTDATED_RECEIPT_FILE, RECEIPT_FILE, ReceiptFile } from '../../../../../node/network/drain/receipt-file.js';
+import type { DrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
+import { UploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
+import { ACCOUNT_ARRIVAL_WAIT_MS, AccountHomeManager } from '../../../../../node/network/homes/homes.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { HandoverClient } from '../../../../../node/peers/handover-client.js';
-import type { Draft } from '../../../../../protocol/account/entry.js';
+import type { DraftEntry } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import type { BlobStore } from '../../../../../protocol/blobs/blob.js';
 import {
-  type CompareAnswer,
+  formatInventoryLine,
   handoverCalls,
   INVENTORY_ITEMS_MAX,
+  type InventoryComparisonResponse,
   type InventoryItem,
-  inventoryLine,
 } from '../../../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../../../protocol/calls/handover-errors.js';
 import { openAccountLog } from '../../../../../protocol/log/store-account-log.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { Pace } from '../../../../../protocol/runtime/pace.js';
 import { systemRandom } from '../../../../../protocol/runtime/random.js';
+import { ProgressRateMeter } from '../../../../../protocol/runtime/rate-meter.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
-import { answer, serveCalls } from '../../../../../protocol/wire/rpc.js';
+import { defineRpcHandler, serveCalls } from '../../../../../protocol/wire/rpc.js';
 import {
   Disk,
   drive,
@@ -63,8 +71,11 @@ import {
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryNetwork } from '../../../../support/memory-streams.js';
 
-function context(clock: ManualClock, change: Partial<StepContext> = {}): StepContext & { reports: Left[] } {
-  const reports: Left[] = [];
+function context(
+  clock: ManualClock,
+  change: Partial<DrainStepContext> = {},
+): DrainStepContext & { reports: RemainingDrainWork[] } {
+  const reports: RemainingDrainWork[] = [];
   return {
     signal: new AbortController().signal,
     acceptCopies: undefined,
@@ -82,7 +93,7 @@ describe('uploads', () => {
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
     jobs.uploadsLeft = 2;
-    const step = new UploadsStep({ uploads, jobs, clock }, { uploadsMs: HOUR_MS });
+    const step = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: HOUR_MS });
     await step.begin();
     // One who is slow keeps nobody else from beginning.
     expect(uploads.closed).toBeUndefined();
@@ -99,7 +110,7 @@ describe('uploads', () => {
     const clock = new ManualClock();
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
-    const step = new UploadsStep({ uploads, jobs, clock }, { uploadsMs: 1000 });
+    const step = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 1000 });
     expect(await step.run(context(clock, { since: clock.now() - 1000 }))).toBeUndefined();
   });
 });
@@ -114,10 +125,10 @@ describe('the time of a step', () => {
     const stop = new AbortController();
     const began = clock.monotonic();
     const ends: number[] = [];
-    const uploading = new UploadsStep({ uploads, jobs, clock }, { uploadsMs: 10_000 })
+    const uploading = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 10_000 })
       .run(context(clock, { since }))
       .then(() => ends.push(clock.monotonic() - began));
-    const running = new JobsStep({ uploads, jobs, clock }, { jobsMs: 10_000 })
+    const running = new JobsDrainStep({ uploads, jobs, clock }, { jobsMs: 10_000 })
       .run(context(clock, { since, signal: stop.signal }))
       .catch(() => {});
     clock.setBy(ms);
@@ -143,7 +154,7 @@ describe('jobs', () => {
     ];
     jobs.uploadsLeft = 1;
     jobs.undelivered = 1;
-    const step = new JobsStep({ uploads: new FakeUploads(), jobs, clock }, { jobsMs: 5000 });
+    const step = new JobsDrainStep({ uploads: new FakeUploads(), jobs, clock }, { jobsMs: 5000 });
     const { reports, ...rest } = context(clock);
     const run = step.run(rest);
     await driveUntil(clock, () => jobs.abandoned.length > 0);
@@ -176,9 +187,9 @@ describe('linked files', () => {
     const listedFor = async function* () {
       yield { kind: 'dataset' as const, id: '00000000000000d1', account: '00000000000000a1' };
     };
-    const staying = await filesThatStay({ listedFor, view: async () => view }, NODE);
+    const staying = await summarizeLinkedFiles({ listedFor, view: async () => view }, NODE);
     expect(staying).toMatchObject({ files: 1, bytes: 1000, datasets: 2 });
-    const text = stayingText(staying).join('\n');
+    const text = formatLinkedFilesSummary(staying).join('\n');
     expect(text).toContain('Not handed over: 1 linked file, 1.0 kB');
     expect(text).toContain('anna: "reads again", gxfiles://runs/a');
     expect(text).not.toContain('others');
@@ -196,7 +207,7 @@ describe('linked files', () => {
       ...{ startedAt: 1, endedAt: 2, outputs: { out: content(NODE) } },
     };
     const job = { tool: 'upload', toolVersion: '1', history: HISTORY, params: {}, inputs: {}, outputs: {} };
-    const had: [number, Draft[]][] = [
+    const had: [number, DraftEntry[]][] = [
       [1, [datasetCreated(id(11), 1, { content: content(NODE) })]],
       [2, [datasetCreated(id(12), 1, { content: content('elsewhere') })]],
       [3, [datasetCreated(id(13), 1)]],
@@ -216,7 +227,7 @@ describe('linked files', () => {
       read.push(account);
       return log.view(account);
     };
-    const staying = await filesThatStay({ listedFor: (whom, kind) => log.listedFor(whom, kind), view }, NODE);
+    const staying = await summarizeLinkedFiles({ listedFor: (whom, kind) => log.listedFor(whom, kind), view }, NODE);
     expect(staying).toMatchObject({ files: 1, datasets: 2 });
     expect(read).toEqual([id(1), id(5)]);
     await removeTestLogs();
@@ -226,7 +237,7 @@ describe('linked files', () => {
     const world = await smallWorld();
     world.staying = { files: 3, bytes: 10, datasets: 3, owners: [] };
     const life = await world.start();
-    expect(planText(await life.leaving.plan(undefined)).join('\n')).toContain('Not handed over: 3 linked files');
+    expect(formatDrainPlan(await life.leaving.plan(undefined)).join('\n')).toContain('Not handed over: 3 linked files');
     await life.drain.begin();
     await drive(world.clock, life.drain.done);
     expect((await life.leaving.explain(world.saved as string)).join('\n')).toContain('Not handed over: 3 linked files');
@@ -306,7 +317,7 @@ describe('the inventory', () => {
         fc.integer({ min: 1, max: 9 }),
         fc.integer({ min: 1, max: 400 }),
         async (items, itemsMax, bytesMax) => {
-          const pages = await listed(pagesOf(items, { itemsMax, bytesMax }));
+          const pages = await listed(paginateInventory(items, { itemsMax, bytesMax }));
           expect(pages.flatMap((page) => page.items)).toEqual(items);
           expect(pages.map(({ page }) => page)).toEqual(pages.map((_, index) => index));
           expect(pages.map(({ last }) => last)).toEqual(pages.map((_, index) => index === pages.length - 1));
@@ -322,12 +333,12 @@ describe('the inventory', () => {
   it('names accounts before blobs, each in order, with vectors and sizes, and has one root', async () => {
     const world = await smallWorld();
     world.accounts.set('0000000000000001', { b: 2, a: 1 });
-    const items = await listed(takeInventory({ log: world.log, blobs: world.blobStore }));
+    const items = await listed(listDrainInventory({ log: world.log, blobs: world.blobStore }));
     expect(items[0]).toEqual({ kind: 'account', id: '0000000000000001', bytes: 0, vector: { a: 1, b: 2 } });
     expect(items.map(({ kind, id }) => `${kind} ${id}`)).toEqual(items.map(({ kind, id }) => `${kind} ${id}`).sort());
     expect(inventoryRoot(items)).toMatch(/^[0-9a-f]{64}$/);
     expect(inventoryRoot(items.slice(1))).not.toBe(inventoryRoot(items));
-    expect(inventoryLine(items[0] as InventoryItem)).toBe('account 0000000000000001 0 a=1 b=2');
+    expect(formatInventoryLine(items[0] as InventoryItem)).toBe('account 0000000000000001 0 a=1 b=2');
   });
 });
 
@@ -338,12 +349,12 @@ describe('an inventory that is too large', () => {
     const handover = { inventory: async (page: number) => sent.push(page) };
     const source = { log: world.log, blobs: world.blobStore, handover };
     const { reports, ...rest } = context(world.clock);
-    await expect(new InventoryStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
+    await expect(new InventoryDrainStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
       data: { max: 14 },
     });
     expect([sent, reports]).toEqual([[], []]);
-    const step = new InventoryStep(source, { itemsMax: 15 });
+    const step = new InventoryDrainStep(source, { itemsMax: 15 });
     expect(await step.run(rest)).toBeUndefined();
     expect([sent, step.root?.length]).toEqual([[0], 64]);
   });
@@ -376,7 +387,7 @@ describe('while the coordinator compares', () => {
     const of = (objects: number) => ({ objects, bytes: objects * 10 });
     const missing = { ...of(1), first: [{ kind: 'blob' as const, id: 'x', reason: 'r' }] };
     const none = { ...of(0), first: [] };
-    const answers: (CompareAnswer | Error)[] = [
+    const answers: (InventoryComparisonResponse | Error)[] = [
       { state: 'comparing', checked: of(0), total: of(4), missing: none },
       { state: 'comparing', checked: of(2), total: of(4), missing },
       { state: 'unsafe', checked: of(4), total: of(4), missing },
@@ -391,7 +402,7 @@ describe('while the coordinator compares', () => {
       return value;
     };
     const distrusted: unknown[] = [];
-    const step = new ReceiptStep({
+    const step = new ReceiptDrainStep({
       handover: {
         compare: async (_root, round) => {
           rounds.push(round);
@@ -404,7 +415,7 @@ describe('while the coordinator compares', () => {
       check: (receipt) => said.push(receipt),
       clock,
     });
-    const unsafe: (Unsafe | undefined)[] = [];
+    const unsafe: (UnsafeDataSummary | undefined)[] = [];
     const { reports, ...rest } = context(clock, { unsafe: (one) => unsafe.push(one) });
     const first = step.run(rest);
     await driveUntil(clock, () => reports.length === 2);
@@ -450,7 +461,7 @@ describe('what is damaged here', () => {
   it('is named in the inventory, and the drain waits until others hold it, saying what is not safe', async () => {
     const world = await smallWorld();
     world.damaged.set('rotten', 700);
-    const items = await listed(takeInventory({ log: world.log, blobs: world.blobStore }));
+    const items = await listed(listDrainInventory({ log: world.log, blobs: world.blobStore }));
     expect(items).toContainEqual({ kind: 'blob', id: 'rotten', bytes: 700 });
     const life = await world.start();
     await life.drain.begin();
@@ -473,10 +484,10 @@ describe('what is damaged here', () => {
 describe('what the coordinator makes of it', () => {
   it('takes the inventory as it is sent, and signs a receipt that this node reads', async () => {
     const world = await smallWorld();
-    const items = await listed(takeInventory({ log: world.log, blobs: world.blobStore }));
+    const items = await listed(listDrainInventory({ log: world.log, blobs: world.blobStore }));
     let before: InventoryItem | undefined;
-    for await (const page of pagesOf(items, { itemsMax: 4 })) {
-      expect(orderProblem(before, page.items)).toBeUndefined();
+    for await (const page of paginateInventory(items, { itemsMax: 4 })) {
+      expect(findInventoryOrderError(before, page.items)).toBeUndefined();
       before = page.items.at(-1);
     }
     const [coordinator, node] = [await NodeKey.generate(), await NodeKey.generate()];
@@ -499,7 +510,7 @@ describe('what the coordinator makes of it', () => {
       issuedAt: 1,
     });
     const expected = { coordinator: coordinator.peerId, node: node.peerId, root, boot: 1 };
-    expect(receiptText(readReceipt(text, expected))[0]).toBe(
+    expect(formatDrainReceiptSummary(verifyOwnDrainReceipt(text, expected))[0]).toBe(
       'Receipt 7: 12 objects (5.0 kB) and 3 accounts, each with at least 2 other verified holders (2 asked for).',
     );
     for (const wrong of [
@@ -508,7 +519,7 @@ describe('what the coordinator makes of it', () => {
       { root: '0'.repeat(64) },
       { boot: 2 },
     ]) {
-      expect(() => readReceipt(text, { ...expected, ...wrong })).toThrow(/The receipt is not valid/);
+      expect(() => verifyOwnDrainReceipt(text, { ...expected, ...wrong })).toThrow(/The receipt is not valid/);
     }
   });
 });
@@ -520,17 +531,17 @@ describe('the end', () => {
     const begun = clock.now();
     let polledAt: number | undefined;
     const deps = { clock, lastPolledAt: () => polledAt };
-    await untilQuiet(deps, signal);
+    await waitUntilPagesStopPolling(deps, signal);
     expect(clock.now()).toBe(begun);
     polledAt = clock.monotonic() - 10_000;
-    await drive(clock, untilQuiet(deps, signal));
+    await drive(clock, waitUntilPagesStopPolling(deps, signal));
     expect(clock.now() - begun).toBeLessThanOrEqual(5500);
     const again = clock.now();
     polledAt = clock.monotonic();
     const stop = clock.every(1000, () => {
       polledAt = clock.monotonic();
     });
-    await drive(clock, untilQuiet(deps, signal));
+    await drive(clock, waitUntilPagesStopPolling(deps, signal));
     stop();
     expect(clock.now() - again).toBeGreaterThanOrEqual(60_000);
     expect(clock.now() - again).toBeLessThan(61_000);
@@ -544,7 +555,7 @@ describe('the end', () => {
       file.save('a.b.c');
       expect(await readFile(join(path, RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
       file.retire();
-      expect(await readFile(join(path, FORMER_RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
+      expect(await readFile(join(path, OUTDATED_RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
       await expect(readFile(file.path)).rejects.toMatchObject({ code: 'ENOENT' });
     } finally {
       await rm(path, { recursive: true, force: true });
@@ -552,7 +563,7 @@ describe('the end', () => {
   });
 
   it('measures the rate over the last half minute', () => {
-    const pace = new Pace();
+    const pace = new ProgressRateMeter();
     expect(pace.perSecond()).toBeUndefined();
     pace.record(0, 0);
     pace.record(1000, 1_000_000);
@@ -577,18 +588,18 @@ describe('the wire', () => {
     const { client, coordinator } = await pair();
     const seen: unknown[] = [];
     await serveCalls({ host: coordinator, clock: systemClock, log: silentLogger }, 'handover', [
-      answer(handoverCalls.announce, async (request) => {
+      defineRpcHandler(handoverCalls.announce, async (request) => {
         seen.push(request);
         return { copies: 2, domains: 3, accounts: 4 };
       }),
-      answer(handoverCalls.inventory, async ({ items, page, last }) => {
+      defineRpcHandler(handoverCalls.inventory, async ({ items, page, last }) => {
         seen.push({ page, last });
         return { items: items.length };
       }),
-      answer(handoverCalls.receipt, async () => {
+      defineRpcHandler(handoverCalls.receipt, async () => {
         throw handoverErrors('accounts-left', { count: 3 });
       }),
-      answer(handoverCalls.cancel, async () => {
+      defineRpcHandler(handoverCalls.cancel, async () => {
         throw new Error('a fault');
       }),
     ]);
@@ -627,7 +638,7 @@ describe('an account before its hand-over', () => {
     );
     const offered: string[] = [];
     const released: string[] = [];
-    const made = new Homes({
+    const made = new AccountHomeManager({
       self: 'node',
       isOwnClaim: () => false,
       log,
@@ -687,7 +698,7 @@ describe('an account before its hand-over', () => {
     await expect(log.append(ACCOUNT, () => [historyCreated('00000000000000b2')])).rejects.toMatchObject({
       code: 'log/not-home',
     });
-    expect(ARRIVAL_WAIT_MS).toBe(10_000);
+    expect(ACCOUNT_ARRIVAL_WAIT_MS).toBe(10_000);
   });
 });
 

@@ -1,6 +1,6 @@
 /** What takes time or memory is counted by its size, so that the bounds on steps and on built values bound both. */
 import { describe, expect, it } from 'vitest';
-import { Effort } from '../../../../../node/toolbox/cheetah/pattern.js';
+import { StepBudget } from '../../../../../node/toolbox/cheetah/pattern.js';
 import { faultOf, type Names, render } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 const text = (length: number, char = 'x') => char.repeat(length);
@@ -8,7 +8,7 @@ const items = (length: number) => Array.from({ length }, (_, index) => index);
 
 /** Steps that a template takes. */
 function steps(template: string, names: Names = {}): number {
-  const effort = new Effort(10_000_000);
+  const effort = new StepBudget(10_000_000);
   render(template, names, { effort });
   return 10_000_000 - effort.left;
 }
@@ -99,7 +99,7 @@ describe('what one rendering builds is bounded as a whole', () => {
 
 describe('steps that several renderings share', () => {
   it('end all of them', () => {
-    const effort = new Effort(1000);
+    const effort = new StepBudget(1000);
     render('#for $i in range(100)\n#silent $i\n#end for', {}, { effort });
     expect(effort.left).toBeLessThan(1000);
     const fault = faultOf(() => render('#while 1\n#end while', {}, { effort }));

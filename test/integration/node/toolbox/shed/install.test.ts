@@ -2,17 +2,21 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { isFromShed } from '../../../../../bin/node-commands/shed-commands.js';
-import { installEach } from '../../../../../node/commands/tool-admin/shed-offline.js';
+import { isToolShedReference } from '../../../../../bin/node-commands/shed-commands.js';
+import { installRepositories } from '../../../../../node/commands/tool-admin/shed-offline.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { ToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
+import { TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import { unpackRepository } from '../../../../../node/toolbox/shed/archive.js';
 import { shedErrors } from '../../../../../node/toolbox/shed/errors.js';
-import { idOf } from '../../../../../node/toolbox/shed/installed.js';
-import { Installer, type Wish } from '../../../../../node/toolbox/shed/installer.js';
-import { installHint, MAIN_SHED, originOf } from '../../../../../node/toolbox/shed/names.js';
+import { getRevisionApiId } from '../../../../../node/toolbox/shed/installed.js';
+import { Installer, type RepositoryInstallRequest } from '../../../../../node/toolbox/shed/installer.js';
+import {
+  buildToolInstallHint,
+  MAIN_TOOL_SHED_URL,
+  tryParseShedOrigin,
+} from '../../../../../node/toolbox/shed/names.js';
 import { ShedService } from '../../../../../node/toolbox/shed/shed-service.js';
-import { readToolList, toolListText } from '../../../../../node/toolbox/shed/tool-list-file.js';
+import { readToolList, serializeToolList } from '../../../../../node/toolbox/shed/tool-list-file.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -48,11 +52,12 @@ const options = () => ({
   sheds: [shed.url],
 });
 const installer = (path?: string) => new Installer(deps(path), options());
-const wish = (repository: string, more: Partial<Wish> = {}): Wish => {
+const wish = (repository: string, more: Partial<RepositoryInstallRequest> = {}): RepositoryInstallRequest => {
   const [owner = '', name = ''] = repository.split('/');
   return { shed: shed.url, owner, name, withDependencies: true, ...more };
 };
-const install = (repository: string, more?: Partial<Wish>) => installer().install(wish(repository, more), quiet);
+const install = (repository: string, more?: Partial<RepositoryInstallRequest>) =>
+  installer().install(wish(repository, more), quiet);
 const toolbox = () =>
   createToolbox({ datatypes, log: silentLogger }, { folders: [], bundled: false, installed: join(folder, 'tools') });
 const one = (id: string, version = '1') => ({ [`${id}.xml`]: wrapperOf(id, version) });
@@ -75,7 +80,7 @@ describe('a repository', () => {
     expect(found('mirror.example/repos/ada/sort/sort/1.9')).toBe(`${lineage}/1.9`);
     expect([found('sort'), found('sort', '1.9'), found(lineage, '3')]).toEqual(['sort', `${lineage}/1.9`, undefined]);
     expect(tools.sections()).toContainEqual({ id: 'order', name: 'Order', tools: [lineage] });
-    const rule = new ToolPattern(`${shed.host}/repos/ada/sort/.*`);
+    const rule = new TpvToolPattern(`${shed.host}/repos/ada/sort/.*`);
     const matched = tools.tools().filter((tool) => tool.repository && rule.matches(tool));
     expect(matched.map(({ version }) => version)).toEqual(['1.10', '1.9']);
   });
@@ -173,7 +178,7 @@ describe('a repository', () => {
     const gone = { ...wish('ada/gone'), revision };
     await expect(service.install(gone)).rejects.toThrow();
     expect([meanwhile, await service.list()]).toMatchObject([[{ status: 'Cloning' }], [{ status: 'Installed' }]]);
-    expect(await service.get(idOf(gone))).toMatchObject({ status: 'Error' });
+    expect(await service.get(getRevisionApiId(gone))).toMatchObject({ status: 'Error' });
   });
 });
 
@@ -253,26 +258,28 @@ tools:
   it('is written of what is installed, and read back', async () => {
     const revision = shed.publish('ada/listed', { files: one('listed') }, '000000000123');
     await install('ada/listed', { section: { label: 'Mine' } });
-    const { entries } = readToolList(toolListText(await installer().folder.all()), 'f', defaults);
+    const { entries } = readToolList(serializeToolList(await installer().folder.all()), 'f', defaults);
     expect(entries).toMatchObject([{ wish: { shed: shed.url, revision, section: { label: 'Mine' } } }]);
   });
 
   it('stops asking a Tool Shed that was silent three times', async () => {
     let asked = 0;
     const silent = { install: () => Promise.reject(shedErrors('unreachable', { reason: String(++asked) })) };
-    const outcomes = await installEach(silent, new Array(6).fill({ wish: wish('ada/a') }), quiet);
+    const outcomes = await installRepositories(silent, new Array(6).fill({ wish: wish('ada/a') }), quiet);
     expect([asked, outcomes.filter(({ state }) => state === 'failed').length]).toEqual([3, 6]);
   });
 });
 
 it('names are told from paths, and a command is only made of an id that is safe in a shell', () => {
-  expect(MAIN_SHED).toBe('https://toolshed.g2.bx.psu.edu');
-  expect(['a.example/x', 'ftp://a.example', 'u:p@a.example', '..'].map(originOf)).toEqual(new Array(4).fill(undefined));
+  expect(MAIN_TOOL_SHED_URL).toBe('https://toolshed.g2.bx.psu.edu');
+  expect(['a.example/x', 'ftp://a.example', 'u:p@a.example', '..'].map(tryParseShedOrigin)).toEqual(
+    new Array(4).fill(undefined),
+  );
   const words = ['ada/sort', 'test/mistyped', 'test/data', './ada/sort', 'ada/sort.xml', 'test/a@0123456789ab'];
-  expect(words.filter((word) => isFromShed(word, { dependencies: true }))).toEqual([words[0], words[5]]);
-  expect(installHint(['cat1', 'a.example/repos/o/r/$(x)/1'])).toBe('');
+  expect(words.filter((word) => isToolShedReference(word, { dependencies: true }))).toEqual([words[0], words[5]]);
+  expect(buildToolInstallHint(['cat1', 'a.example/repos/o/r/$(x)/1'])).toBe('');
   const many = Array.from({ length: 9 }, (_, n) => `a.example/repos/owner/repository/a tool/${n}`);
-  expect(installHint(many)).toMatch(
+  expect(buildToolInstallHint(many)).toMatch(
     /^ The administrator runs `galaxy-node tool install 'a.*`, and the same for 6 more\.$/,
   );
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import {
   type EvaluationRequest,
   type EvaluationResult,
-  LIMITS,
+  ISOLATE_LIMITS,
 } from '../../../../../node/toolbox/user-tool/evaluation.js';
 import { ThreadIsolate } from '../../../../../node/toolbox/user-tool/isolate.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
@@ -114,7 +114,7 @@ describe('the engine', () => {
   });
 
   it('has room for the largest inputs', async () => {
-    const elements = Array.from({ length: LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
+    const elements = Array.from({ length: ISOLATE_LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
     expect(await value('inputs.elements.length', { elements })).toBe(String(elements.length));
   });
 
@@ -140,7 +140,7 @@ describe('the engine', () => {
 });
 
 describe('the isolate', () => {
-  const isolate = (wallMs: number = LIMITS.wallMs) =>
+  const isolate = (wallMs: number = ISOLATE_LIMITS.wallMs) =>
     new ThreadIsolate(
       { clock: systemClock },
       { entry: compileEntry('node/toolbox/user-tool/isolate-main.ts'), wallMs },

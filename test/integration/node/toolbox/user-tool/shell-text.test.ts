@@ -2,23 +2,28 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MARKINGS, mark, piecesOf, unmark } from '../../../../../node/toolbox/user-tool/marks.js';
-import { shellText } from '../../../../../node/toolbox/user-tool/shell-text.js';
+import {
+  addTaintMarks,
+  removeTaintMarks,
+  splitByTaint,
+  TAINT_MODES,
+} from '../../../../../node/toolbox/user-tool/marks.js';
+import { buildSafeShellScript } from '../../../../../node/toolbox/user-tool/shell-text.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
 
 const SPOT = { file: 'tool.yml', line: 7 };
 
 /** `@` stands for the value. */
 function script(template: string, value: string): { script: string; shown: string } {
-  const pieces = piecesOf(
+  const pieces = splitByTaint(
     value,
-    MARKINGS.map((marking) => mark(value, marking)),
+    TAINT_MODES.map((marking) => addTaintMarks(value, marking)),
     true,
   );
   const parts = template
     .split('@')
     .flatMap((text, index) => (index === 0 ? [{ text }] : [{ pieces, spot: SPOT }, { text }]));
-  return shellText(parts);
+  return buildSafeShellScript(parts);
 }
 
 function run(text: string, shell = 'sh'): string {
@@ -143,7 +148,7 @@ describe('marks', () => {
   it('come off again', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary-ascii' }), (text) =>
-        MARKINGS.every((marking) => unmark(mark(text, marking)) === text),
+        TAINT_MODES.every((marking) => removeTaintMarks(addTaintMarks(text, marking)) === text),
       ),
     );
   });
@@ -151,9 +156,9 @@ describe('marks', () => {
   it('tell what the author wrote from what a user wrote', () => {
     const user = `a b'c`;
     expect(
-      piecesOf(
+      splitByTaint(
         `x '${user}' y`,
-        MARKINGS.map((one) => `x '${mark(user, one)}' y`),
+        TAINT_MODES.map((one) => `x '${addTaintMarks(user, one)}' y`),
         true,
       ),
     ).toEqual([
@@ -164,16 +169,16 @@ describe('marks', () => {
   });
 
   it('give everything to the user when the expression looked at a marked character', () => {
-    expect(piecesOf(`'a' 'b'`, [`'${mark('a b', 'all')}'`, `'${mark('a b', 'special')}'`], true)).toEqual([
-      { by: 'user', text: `'a' 'b'` },
-    ]);
-    expect(piecesOf('yes', ['no', 'yes'], true)).toEqual([{ by: 'author', text: 'yes' }]);
-    expect(piecesOf(`it's`, [], true)).toEqual([{ by: 'user', text: `it's` }]);
+    expect(
+      splitByTaint(`'a' 'b'`, [`'${addTaintMarks('a b', 'all')}'`, `'${addTaintMarks('a b', 'special')}'`], true),
+    ).toEqual([{ by: 'user', text: `'a' 'b'` }]);
+    expect(splitByTaint('yes', ['no', 'yes'], true)).toEqual([{ by: 'author', text: 'yes' }]);
+    expect(splitByTaint(`it's`, [], true)).toEqual([{ by: 'user', text: `it's` }]);
   });
 
   it('leave numbers and words of JSON to the command, and take lists and objects as one text', () => {
-    expect(piecesOf('-1.5e+3', [], false)).toEqual([{ by: 'author', text: '-1.5e+3' }]);
-    expect(piecesOf('true', [], false)).toEqual([{ by: 'author', text: 'true' }]);
-    expect(piecesOf('["a"]', [], false)).toEqual([{ by: 'user', text: '["a"]' }]);
+    expect(splitByTaint('-1.5e+3', [], false)).toEqual([{ by: 'author', text: '-1.5e+3' }]);
+    expect(splitByTaint('true', [], false)).toEqual([{ by: 'author', text: 'true' }]);
+    expect(splitByTaint('["a"]', [], false)).toEqual([{ by: 'user', text: '["a"]' }]);
   });
 });

@@ -1,9 +1,13 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { RouteFile } from '../../../../../node/api/http/route-file.js';
-import { homeErrors } from '../../../../../node/network/homes/home-errors.js';
-import { awaitArrival, CurrentHomes, type HomeGate } from '../../../../../node/network/homes/home-gate.js';
+import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
+import {
+  type AccountHomeGate,
+  SwitchableAccountHomeGate,
+  waitForAccountArrival,
+} from '../../../../../node/network/homes/home-gate.js';
 import { REACHABILITY_KIND, reachabilitySchema } from '../../../../../protocol/calls/join.js';
-import { openToken } from '../../../../../protocol/trust/signed.js';
+import { verifySignedToken } from '../../../../../protocol/trust/signed.js';
 import { json, NETWORK, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
 import type { Browser } from '../../../../support/browser.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -158,9 +162,9 @@ describe('a change of an account that moves', () => {
 describe('waiting for an account', () => {
   it('ends as soon as it is here, also when this node has not heard of it yet, and at the limit', async () => {
     const clock = new ManualClock();
-    const answers = [homeErrors('moved'), homeErrors('arriving'), undefined];
+    const answers = [accountHomeErrors('moved'), accountHomeErrors('arriving'), undefined];
     let asked = 0;
-    const homes: HomeGate = {
+    const homes: AccountHomeGate = {
       status: () => ({ at: 'arriving' }),
       async whenHere() {
         const error = answers[Math.min(asked++, answers.length - 1)];
@@ -173,22 +177,22 @@ describe('waiting for an account', () => {
         clock.advance(100);
       }
     };
-    const [came] = await Promise.all([awaitArrival({ homes, clock }, 'a', 1000), goOn()]);
+    const [came] = await Promise.all([waitForAccountArrival({ homes, clock }, 'a', 1000), goOn()]);
     expect([came, asked]).toEqual([true, 3]);
-    const never: HomeGate = { ...homes, whenHere: () => Promise.reject(homeErrors('moved')) };
-    const waiting = awaitArrival({ homes: never, clock }, 'a', 1000);
+    const never: AccountHomeGate = { ...homes, whenHere: () => Promise.reject(accountHomeErrors('moved')) };
+    const waiting = waitForAccountArrival({ homes: never, clock }, 'a', 1000);
     let ended: boolean | undefined;
     void waiting.then((result) => {
       ended = result;
     });
     while (ended === undefined) await goOn();
     expect(ended).toBe(false);
-    const broken: HomeGate = { ...homes, whenHere: () => Promise.reject(new Error('a fault of ours')) };
-    await expect(awaitArrival({ homes: broken, clock }, 'a')).rejects.toThrow('a fault of ours');
+    const broken: AccountHomeGate = { ...homes, whenHere: () => Promise.reject(new Error('a fault of ours')) };
+    await expect(waitForAccountArrival({ homes: broken, clock }, 'a')).rejects.toThrow('a fault of ours');
   });
 
   it('a node that is alone is home of what it has a lease for', async () => {
-    const homes = new CurrentHomes({ leases: world.leases });
+    const homes = new SwitchableAccountHomeGate({ leases: world.leases });
     expect(homes.status(account)).toEqual({ at: 'here' });
     await homes.whenHere(account);
     await leave();
@@ -204,7 +208,7 @@ describe('reachability', () => {
   it('is proven by signing the nonce, to everybody', async () => {
     const answer = await ask('0123456789abcdef0123456789abcdef');
     expect([answer.statusCode, answer.headers['cache-control']]).toEqual([200, 'no-store']);
-    const { payload, signer } = openToken(answer.json().token, REACHABILITY_KIND, reachabilitySchema);
+    const { payload, signer } = verifySignedToken(answer.json().token, REACHABILITY_KIND, reachabilitySchema);
     expect([signer, payload.nonce]).toEqual([world.node.peerId, '0123456789abcdef0123456789abcdef']);
   });
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
-import { addressHere } from '../../../../../node/api/http/hand-off.js';
+import { getVerifiedOwnUrl } from '../../../../../node/api/http/hand-off.js';
+import { verifyReturnUrlToken } from '../../../../../protocol/trust/return-url.js';
 import { nonceHash } from '../../../../../protocol/trust/ticket.js';
-import { openWayBack } from '../../../../../protocol/trust/way-back.js';
 import { ada, HAND_OFF, json, NETWORK, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
 import { type Browser, ORIGIN } from '../../../../support/browser.js';
 
@@ -17,7 +17,7 @@ const STATE = 'a'.repeat(64);
 /** An address that leads through the network, with a way back to this node, as `<network>?to=…`. */
 const wayOf = (address: unknown) => {
   const url = new URL(String(address));
-  const back = openWayBack(url.searchParams.get('back') ?? '', world.clock.now());
+  const back = verifyReturnUrlToken(url.searchParams.get('back') ?? '', world.clock.now());
   expect(back).toEqual({ url: ORIGIN, node: world.node.peerId });
   expect([url.origin + url.pathname, url.searchParams.has('token')]).toEqual([`${NETWORK}/network/signed-in`, false]);
   return url.searchParams.get('to');
@@ -191,7 +191,7 @@ describe('the way through the network and back', () => {
 
 describe('an address of this node', () => {
   const at = (host: string, socket: object = {}, forwarded?: string) =>
-    addressHere(
+    getVerifiedOwnUrl(
       { headers: { host, ...(forwarded ? { 'x-forwarded-host': forwarded } : {}) }, raw: { socket } } as never,
       NETWORK,
       'https://uppsala.example/',

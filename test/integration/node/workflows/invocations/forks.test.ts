@@ -3,11 +3,11 @@ import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { appendOutcome } from '../../../../../node/jobs/handover/outbox.js';
-import { STEP_BATCH_JOBS } from '../../../../../node/jobs/submit/submission.js';
+import { WORKFLOW_JOBS_PER_BATCH } from '../../../../../node/jobs/submit/submission.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { WorkflowStep } from '../../../../../node/workflows/definition.js';
-import { jobId, jobsWithin } from '../../../../../node/workflows/invocations/progress.js';
-import { draftOf } from '../../../../../protocol/account/entries.js';
+import { deriveStepJobId, getAllInvocationJobs } from '../../../../../node/workflows/invocations/progress.js';
+import { createDraftEntry } from '../../../../../protocol/account/entries.js';
 import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
 import {
@@ -60,7 +60,7 @@ async function pending(name: string, extension = 'txt') {
   const [job, id] = [nextId(), nextId()];
   const place = { history: HISTORY, createdAt: 1 };
   await former.world.log.append(ANNA, (view) => [
-    draftOf('dataset.created', {
+    createDraftEntry('dataset.created', {
       ...place,
       id,
       job,
@@ -70,7 +70,7 @@ async function pending(name: string, extension = 'txt') {
       name,
       extension,
     }),
-    draftOf('job.submitted', {
+    createDraftEntry('job.submitted', {
       ...place,
       id: job,
       tool: 'double',
@@ -102,7 +102,7 @@ async function filtered(...steps: WorkflowStep[]): Promise<string> {
   const [list, samples] = [nextId(), [await pending('a'), await pending('b'), await pending('c')]];
   const elements = samples.map(({ id, name }) => ({ identifier: name, kind: 'dataset' as const, id }));
   await former.world.log.append(ANNA, () => [
-    draftOf('collection.created', {
+    createDraftEntry('collection.created', {
       id: list,
       history: HISTORY,
       hid: 4,
@@ -116,13 +116,13 @@ async function filtered(...steps: WorkflowStep[]): Promise<string> {
   const id = await former.engine.run(workflow(step('data_collection_input'), filter, ...steps), {
     inputs: { 0: { kind: 'collection', id: list } },
   });
-  await former.world.until(async () => (await former.world.view()).get('job', jobId(id, 1, 0)));
+  await former.world.until(async () => (await former.world.view()).get('job', deriveStepJobId(id, 1, 0)));
   await merge();
   for (const { name, end } of samples) {
     await end(former, name, name === 'c' ? 'error' : 'ok');
     await end(home, name, name === 'b' ? 'error' : 'ok');
   }
-  for (const { world } of [former, home]) await world.ended(jobId(id, 1, 0));
+  for (const { world } of [former, home]) await world.ended(deriveStepJobId(id, 1, 0));
   return id;
 }
 
@@ -135,7 +135,7 @@ async function endAndMerge(id: string): Promise<string[]> {
 it('keeps the selection of each home', async () => {
   const id = await filtered();
   await endAndMerge(id);
-  await home.world.until(async () => (await home.world.view()).get('job', jobId(id, 1, 0))?.keptResults);
+  await home.world.until(async () => (await home.world.view()).get('job', deriveStepJobId(id, 1, 0))?.keptResults);
   const view = await home.world.view();
   const lists = [...view.list('collection')].filter(({ job }) => job);
   expect(lists.map(({ elements }) => elements.map(({ identifier }) => identifier).join()).sort()).toEqual([
@@ -168,7 +168,7 @@ it('refuses to pair the list of one home with that of the other', async () => {
   const pair = toolStep('both', { left: [3, 'out'], right: [4, 'output'] });
   const id = await filtered(pause, toolStep('double', { one: [2, 'output'] }), pause, pair);
   await former.engine.invocations.review(ANNA, id, 2, true);
-  await former.world.until(async () => (await former.world.view()).get('job', jobId(id, 3, 1)));
+  await former.world.until(async () => (await former.world.view()).get('job', deriveStepJobId(id, 3, 1)));
   await merge();
   await home.engine.invocations.review(ANNA, id, 4, true);
   expect((await home.engine.ended(id)).messages).toMatchObject([{ details: expect.stringContaining('two nodes') }]);
@@ -204,7 +204,7 @@ it.each([
   const summary = (job: string) => view.get('job', job)?.outcome?.state ?? view.get('job', job)?.params.label;
   const jobs = [...view.list('job')].filter(({ inputs }) => inputs.one);
   expect(jobs.map((job) => summary(job.id)).sort()).toEqual(expected);
-  expect(jobsWithin(home.engine.invocations.get(view, id)).map(summary)).toEqual([expected[1]]);
+  expect(getAllInvocationJobs(home.engine.invocations.get(view, id)).map(summary)).toEqual([expected[1]]);
 });
 
 it.each(['former', 'new'])('is scheduled although it failed at the %s home', async (failing) => {
@@ -219,14 +219,14 @@ it.each(['former', 'new'])('is scheduled although it failed at the %s home', asy
 async function largeInputs() {
   const [list, file, value] = [nextId(), await pending('file'), await pending('value', 'expression.json')];
   await file.end(former, 'text');
-  const elements = Array.from({ length: STEP_BATCH_JOBS + 1 }, (_, index) => ({
+  const elements = Array.from({ length: WORKFLOW_JOBS_PER_BATCH + 1 }, (_, index) => ({
     identifier: `sample ${index}`,
     kind: 'dataset' as const,
     id: file.id,
   }));
   const place = { history: HISTORY, hid: 3, createdAt: 1 };
   await former.world.log.append(ANNA, () => [
-    draftOf('collection.created', { ...place, id: list, name: 'samples', collectionType: 'list', elements }),
+    createDraftEntry('collection.created', { ...place, id: list, name: 'samples', collectionType: 'list', elements }),
   ]);
   const inputs = { 0: dataset(file.id), 1: dataset(value.id), 3: { kind: 'collection' as const, id: list } };
   return { inputs, value, elements };
@@ -247,7 +247,7 @@ function interruptStep(at: Home, label: string): () => Promise<void> {
     await at.world.until(async () => (await jobsLabelled(at, label))[0]);
     await at.engine.scheduler.stop();
     leaving.mockRestore();
-    expect(await jobsLabelled(at, label)).toHaveLength(STEP_BATCH_JOBS);
+    expect(await jobsLabelled(at, label)).toHaveLength(WORKFLOW_JOBS_PER_BATCH);
     leases.set(ANNA, at.epoch);
   };
 }
@@ -270,7 +270,7 @@ it.each(['present', 'installed later'])(
     const lookup = tool === 'present' ? undefined : vi.spyOn(toolbox, 'tool').mockReturnValue(undefined);
     home.engine = await engineOf(home.world, toolbox, { hasMoved: true });
     home.engine.scheduler.waits.add(() => lookup?.mockRestore());
-    await home.world.until(async () => (await jobsLabelled(home, 'y'))[STEP_BATCH_JOBS]);
+    await home.world.until(async () => (await jobsLabelled(home, 'y'))[WORKFLOW_JOBS_PER_BATCH]);
     expect(await jobsLabelled(home, 'y')).toHaveLength(elements.length);
   },
 );

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
-import { lastExecutor } from '../../../../../node/jobs/handover/across-homes.js';
-import type { Executor, RunEvents, RunSpec } from '../../../../../node/jobs/run-spec.js';
+import { lastExecutor } from '../../../../../node/jobs/handover/job-handover.js';
+import type { JobExecutor, RunEvents, RunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
-import { jobId, outputOf } from '../../../../../node/workflows/invocations/progress.js';
+import { deriveStepJobId, resolveStepOutput } from '../../../../../node/workflows/invocations/progress.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
-import { canonicalView } from '../../../../../protocol/log/view.js';
+import { viewToCanonicalJson } from '../../../../../protocol/log/view.js';
 import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import { ANNA, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
 import {
@@ -40,7 +40,7 @@ afterEach(async () => {
 });
 
 /** Runs jobs for real, and tells of no end while it is held. */
-class HeldExecutor implements Executor {
+class HeldExecutor implements JobExecutor {
   private kept: (() => void)[] = [];
   isHeld = false;
 
@@ -134,7 +134,7 @@ class Home {
   }
 
   async text(invocation: string, at: number): Promise<string> {
-    const given = outputOf(this.engine.invocations.get(await this.world.view(), invocation), at, 'out');
+    const given = resolveStepOutput(this.engine.invocations.get(await this.world.view(), invocation), at, 'out');
     if (given.is !== 'known' || given.value.kind !== 'dataset') throw new Error(`step ${at} has no dataset`);
     const { id } = given.value;
     const { job = '' } = (await this.world.view()).get('dataset', id) ?? {};
@@ -189,7 +189,7 @@ it('goes on at the next home, which waits for the step that still runs at the fo
   const input = await uploaded(first.world, 'x\ny\n');
   first.runs.isHeld = true;
   const id = await first.engine.run(spread, { inputs: { 0: dataset(input) } });
-  await first.world.untilState(jobId(id, 1, 0), 'running');
+  await first.world.untilState(deriveStepJobId(id, 1, 0), 'running');
   await first.handOver(second);
   await second.engine.invocations.review(ANNA, id, 2, true);
   first.runs.letGo();
@@ -209,8 +209,8 @@ it('is taken up after a crash where it waits for what a job finds, for a conditi
     toolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("no"))' }),
   );
   const id = await first.engine.run(waiting, { inputs: { 0: dataset(input) } });
-  await first.world.untilState(jobId(id, 1, 0), 'running');
-  await first.world.untilState(jobId(id, 5, 0), 'running');
+  await first.world.untilState(deriveStepJobId(id, 1, 0), 'running');
+  await first.world.untilState(deriveStepJobId(id, 5, 0), 'running');
   await first.crash(second);
   await second.engine.invocations.review(ANNA, id, 2, true);
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
@@ -228,7 +228,7 @@ it('is the same steps when two homes that do not hear each other go on with it',
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
   const input = await uploaded(first.world, 'x\ny\n');
   const id = await first.engine.run(spread, { inputs: { 0: dataset(input) } });
-  await first.world.ended(jobId(id, 1, 0));
+  await first.world.ended(deriveStepJobId(id, 1, 0));
   await merge(first.world, second.world);
   await second.adopt();
   const both = [first, second];
@@ -239,7 +239,7 @@ it('is the same steps when two homes that do not hear each other go on with it',
   await merge(first.world, second.world);
   await merge(second.world, first.world);
   const [one, other] = [await first.world.view(), await second.world.view()];
-  expect(canonicalView(one)).toBe(canonicalView(other));
+  expect(viewToCanonicalJson(one)).toBe(viewToCanonicalJson(other));
   expect(things(one)).toEqual(before);
   expect(await first.ends()).toEqual(['double ok node-b', 'double ok node-b', 'gather ok node-b', 'pieces ok node-a']);
 });
@@ -248,7 +248,7 @@ it('runs a job again of whose end not everything had arrived', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
   const input = await uploaded(first.world, 'x\ny\n');
   const id = await first.engine.run(spread, { inputs: { 0: dataset(input) } });
-  await first.world.ended(jobId(id, 1, 0));
+  await first.world.ended(deriveStepJobId(id, 1, 0));
   await first.crash(second, (await length(first.world)) - 1);
   await second.engine.invocations.review(ANNA, id, 2, true);
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
@@ -266,7 +266,7 @@ it('completes a step that was half submitted, wherever the log was cut off', asy
   );
   const inputs = { 0: dataset(input), 5: { kind: 'value' as const, value: false } };
   const id = await first.engine.run(more, { inputs });
-  await first.world.ended(jobId(id, 1, 0));
+  await first.world.ended(deriveStepJobId(id, 1, 0));
   first.world.jobs.lock(true);
   const begun = await length(first.world);
   await first.engine.invocations.review(ANNA, id, 2, true);

@@ -2,9 +2,13 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import type { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { PostJobAction } from '../../../../../node/workflows/definition.js';
+import { shouldDeleteIntermediates } from '../../../../../node/workflows/invocations/cleanup.js';
 import type { NewInvocation } from '../../../../../node/workflows/invocations/invocations.js';
-import { innerId, jobId, outputOf } from '../../../../../node/workflows/invocations/progress.js';
-import { wantsTidying } from '../../../../../node/workflows/invocations/tidying.js';
+import {
+  deriveStepJobId,
+  deriveSubInvocationId,
+  resolveStepOutput,
+} from '../../../../../node/workflows/invocations/progress.js';
 import type { InvocationInput } from '../../../../../protocol/account/records.js';
 import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../../fixtures/node/jobs/world.js';
@@ -53,7 +57,7 @@ afterEach(async () => {
 const upload = (text: string) => uploaded(world, text);
 
 async function made(id: string, at: number, name = 'out'): Promise<{ kind: 'dataset' | 'collection'; id: string }> {
-  const given = outputOf(engine.invocations.get(await world.view(), id), at, name);
+  const given = resolveStepOutput(engine.invocations.get(await world.view(), id), at, name);
   if (given.is !== 'known' || given.value.kind === 'value') throw new Error(`step ${at} has no ${name}`);
   return given.value;
 }
@@ -281,7 +285,7 @@ it('is cancelled when its history is deleted, also while it waits for a person',
     toolStep('double', { one: [0, 'output'] }),
   );
   const id = await engine.run(paused, { inputs: { 0: dataset(await upload('a\n')) } });
-  expect(await world.ended(jobId(id, 2, 0))).toMatchObject({ state: 'ok' });
+  expect(await world.ended(deriveStepJobId(id, 2, 0))).toMatchObject({ state: 'ok' });
   const created = { type: 'history.created', payload: { id: HISTORY, createdAt: 1, name: 'all' } };
   await world.log.append(ANNA, () => [created, { type: 'history.updated', payload: { id: HISTORY, deleted: true } }]);
   expect(await engine.ended(id)).toMatchObject({ state: 'cancelled', messages: [{ reason: 'history_deleted' }] });
@@ -311,7 +315,10 @@ it('deletes at the end what only its steps needed, and asks for an e-mail, when 
     toolStep('double', { one: [1, 'out'] }, { ...marked, actions }),
     toolStep('double', { one: [1, 'out'] }),
   );
-  expect([wantsTidying(chain), wantsTidying(workflow(toolStep('double', {}, { actions })))]).toEqual([true, false]);
+  expect([
+    shouldDeleteIntermediates(chain),
+    shouldDeleteIntermediates(workflow(toolStep('double', {}, { actions }))),
+  ]).toEqual([true, false]);
   const input = await upload('a\n');
   const id = await engine.run(chain, { inputs: { 0: dataset(input) }, isTidy: true });
   await world.until(async () => (await world.view()).get('invocation', id)?.tidied || undefined);
@@ -319,7 +326,7 @@ it('deletes at the end what only its steps needed, and asks for an e-mail, when 
   const isDeleted = async (at: number) => view.get('dataset', (await made(id, at)).id)?.deleted ?? false;
   expect([await isDeleted(1), await isDeleted(2), await isDeleted(3)]).toEqual([true, false, false]);
   expect(view.get('dataset', input)?.deleted ?? false).toBe(false);
-  expect([...view.list('jobNotice')]).toMatchObject([{ jobs: [jobId(id, 2, 0)] }]);
+  expect([...view.list('jobNotice')]).toMatchObject([{ jobs: [deriveStepJobId(id, 2, 0)] }]);
 });
 
 it('tells its owner once when all jobs have ended, if she asked for it', async () => {
@@ -327,7 +334,7 @@ it('tells its owner once when all jobs have ended, if she asked for it', async (
   const id = await engine.run(chain, { inputs: { 0: dataset(await upload('a\n')) }, isTold: true });
   await world.until(async () => (await world.view()).get('invocation', id)?.tidied || undefined);
   const view = await world.view();
-  expect(view.get('job', jobId(id, 1, 0))?.outcome).toMatchObject({ state: 'ok' });
+  expect(view.get('job', deriveStepJobId(id, 1, 0))?.outcome).toMatchObject({ state: 'ok' });
   const told = [...view.list('notification')];
   expect(told).toMatchObject([
     { variant: 'info', content: { message: expect.stringMatching(/^All jobs have ended well/) } },
@@ -345,7 +352,7 @@ it('keeps everything when a job has failed', async () => {
   const id = await engine.run(chain, { inputs: { 0: dataset(await upload('a\n')) }, isTidy: true });
   await world.until(async () => (await world.view()).get('invocation', id)?.tidied || undefined);
   const view = await world.view();
-  expect(view.get('job', jobId(id, 2, 0))?.outcome).toMatchObject({ state: 'error' });
+  expect(view.get('job', deriveStepJobId(id, 2, 0))?.outcome).toMatchObject({ state: 'error' });
   expect(view.get('dataset', (await made(id, 1)).id)?.deleted ?? false).toBe(false);
 });
 
@@ -467,7 +474,9 @@ it('skips a subworkflow for exactly the elements whose condition is false', asyn
   expect([...(await world.view()).list('job')].map(({ outcome }) => outcome?.state)).toContain('skipped');
   const id = await engine.run(outer, { inputs: { 0: files, 1: await listOf(['true', 'false  ']) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
-  const ends = await Promise.all([0, 1].map((number) => world.ended(jobId(innerId(id, 2), 1, number))));
+  const ends = await Promise.all(
+    [0, 1].map((number) => world.ended(deriveStepJobId(deriveSubInvocationId(id, 2), 1, number))),
+  );
   expect(ends).toMatchObject([{ state: 'ok' }, { state: 'skipped' }]);
 });
 

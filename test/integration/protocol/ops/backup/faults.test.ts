@@ -2,11 +2,11 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { inPool } from '../../../../../protocol/ops/backup/pool.js';
-import { backupStatus } from '../../../../../protocol/ops/backup/record.js';
-import { hashOf } from '../../../../../protocol/ops/backup/snapshot.js';
-import { TableWriter } from '../../../../../protocol/ops/backup/tables.js';
-import { Target } from '../../../../../protocol/ops/backup/target.js';
+import { withTaskPool } from '../../../../../protocol/ops/backup/pool.js';
+import { readBackupStatus } from '../../../../../protocol/ops/backup/record.js';
+import { blake3Hex } from '../../../../../protocol/ops/backup/snapshot.js';
+import { SnapshotTableWriter } from '../../../../../protocol/ops/backup/tables.js';
+import { BackupTarget } from '../../../../../protocol/ops/backup/target.js';
 import { DataFolder, FOLDER_FORMAT } from '../../../../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../../../../protocol/trust/init-folder.js';
 import { bytesOf, flipByte, Running, Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
@@ -54,7 +54,7 @@ describe('damage in a backup', () => {
     const piece = (hash = '') => site.inTarget('pieces', hash);
     for (const [file, what] of [
       [piece(store.pieces.at(-1)), 'the store'],
-      [piece(hashOf(Buffer.from('the key'))), 'the file node.key'],
+      [piece(blake3Hex(Buffer.from('the key'))), 'the file node.key'],
       [piece(blobs.pieces[0]), "the list of users' files"],
       [piece(files.pieces[0]), 'the list of other files'],
       [join(site.target, 'snapshots/2.json'), 'snapshot 2'],
@@ -92,8 +92,8 @@ describe('damage in a backup', () => {
   it('cannot make a restore write outside its folder', async () => {
     const { site, snapshot } = await twoSnapshots();
     await site.with('write', async (target) => {
-      const files = await inPool(site.deps.signal, async (begin) => {
-        const table = new TableWriter(target, begin);
+      const files = await withTaskPool(site.deps.signal, async (begin) => {
+        const table = new SnapshotTableWriter(target, begin);
         await table.addJson('../../../outside', { is: 'folder', mode: 0o700 });
         return table.end();
       });
@@ -114,7 +114,7 @@ describe('damage in the data folder', () => {
 
     const first = await site.backup({ keep: 1 });
     expect(first).toMatchObject({ isGood: false, pruned: null, lacking: [{ what: `the user's file ${never}` }] });
-    expect(backupStatus(site.data).lastBackupAt).toBe(snapshot.takenAt);
+    expect(readBackupStatus(site.data).lastBackupAt).toBe(snapshot.takenAt);
     const second = await site.backup({ keep: 1 });
     expect(second).toMatchObject({ isGood: true, pruned: { kept: [4] }, lacking: first.lacking });
 
@@ -248,8 +248,8 @@ it('folders that are not what they should be are refused by name', async () => {
   await refused(other.restore(), 'backup/no-backups');
   await refused(site.restore({ folder: other.data }), 'backup/occupied');
   await refused(site.restore({ folder: join(site.target, 'new') }), 'backup/in-data-folder');
-  await refused(Target.open(site.deps, site.target, 'coordinator'), 'backup/other-kind');
-  await refused(Target.prepare(site.deps, site.target, { kind: 'node', peerId: 'another' }), 'backup/other-peer');
+  await refused(BackupTarget.open(site.deps, site.target, 'coordinator'), 'backup/other-kind');
+  await refused(BackupTarget.prepare(site.deps, site.target, { kind: 'node', peerId: 'another' }), 'backup/other-peer');
 
   const newer = { ...snapshot, id: 3, version: '9.0.0', folder: { format: FOLDER_FORMAT + 1 } };
   await site.with('write', (target) => target.commit(newer));

@@ -14,9 +14,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { backupStatus, backupText } from '../../../../../protocol/ops/backup/record.js';
-import { packRows, unpackRows } from '../../../../../protocol/ops/backup/rows.js';
-import { SILENCE_MS_MAX } from '../../../../../protocol/ops/backup/service.js';
+import { formatBackupStatus, readBackupStatus } from '../../../../../protocol/ops/backup/record.js';
+import { decodeBackupRows, encodeBackupRows } from '../../../../../protocol/ops/backup/rows.js';
+import { BACKUP_IDLE_MS_MAX } from '../../../../../protocol/ops/backup/service.js';
 import { callControl } from '../../../../../protocol/runtime/control.js';
 import { bytesOf, memoryBucket, PEER, Running, Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
 import { folderHash } from '../../../../support/folder-hash.js';
@@ -52,7 +52,7 @@ describe('the backup of a running process', () => {
     const { snapshot, isGood } = await site.backup();
 
     expect([wasRemoved, isGood, snapshot.wasRunning]).toEqual([false, true, true]);
-    expect(backupStatus(site.data)).toEqual({ lastBackupAt: snapshot.takenAt, restoredFrom: null });
+    expect(readBackupStatus(site.data)).toEqual({ lastBackupAt: snapshot.takenAt, restoredFrom: null });
     expect(existsSync(join(site.data, 'backup-hold'))).toBe(false);
     expect(await process.blobs.remove(blob, async () => true)).toBe(true);
 
@@ -90,7 +90,7 @@ describe('the backup of a running process', () => {
       held = callControl(site.data, 'backup', {}, resolve);
     });
     expect(await process.blobs.remove(blob, async () => true)).toBe(false);
-    clock.advance(SILENCE_MS_MAX);
+    clock.advance(BACKUP_IDLE_MS_MAX);
     await held;
     expect(await process.blobs.remove(blob, async () => true)).toBe(true);
   });
@@ -102,7 +102,7 @@ describe('the backup of a running process', () => {
     site.during("users' new files", () => process.stop());
     await expect(site.backup()).rejects.toMatchObject({ code: 'backup/broken-off' });
     expect(await site.with('read', (target) => target.ids())).toEqual([]);
-    expect(backupStatus(site.data).lastBackupAt).toBeNull();
+    expect(readBackupStatus(site.data).lastBackupAt).toBeNull();
   });
 });
 
@@ -148,12 +148,12 @@ describe('the backup of a stopped process', () => {
     expect({ ...carried, storeId: 'ab'.repeat(16), boot: 2 }).toEqual(identity);
     expect(storeId).not.toBe('ab'.repeat(16));
     expect(boot).toBeGreaterThan(1_000_000);
-    const status = backupStatus(site.restored);
+    const status = readBackupStatus(site.restored);
     expect(status).toMatchObject({
       lastBackupAt: snapshot.takenAt,
       restoredFrom: { snapshot: 1, takenAt: snapshot.takenAt },
     });
-    expect(backupText(status)[1]).toMatch(/^Restored on .* from the backup of .* \(snapshot 1\)$/);
+    expect(formatBackupStatus(status)[1]).toMatch(/^Restored on .* from the backup of .* \(snapshot 1\)$/);
     expect(await (await Running.on(site.restored)).things()).toEqual({ one: '1' });
   });
 
@@ -278,8 +278,8 @@ it('rows come back as they were packed, and bytes that end within one are refuse
     [bytesOf('k', 3), bytesOf('v', 9)],
     [bytesOf('l', 1), Buffer.alloc(0)],
   ] as const;
-  const bytes = packRows(rows);
-  expect(unpackRows(bytes)).toEqual(rows);
-  const whole = Array.from(bytes.keys()).filter((end) => unpackRows(bytes.subarray(0, end)) !== undefined);
+  const bytes = encodeBackupRows(rows);
+  expect(decodeBackupRows(bytes)).toEqual(rows);
+  const whole = Array.from(bytes.keys()).filter((end) => decodeBackupRows(bytes.subarray(0, end)) !== undefined);
   expect(whole).toEqual([0, 20]);
 });

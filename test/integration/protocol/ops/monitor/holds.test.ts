@@ -5,14 +5,14 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { SLICE_WEIGHT } from '../../../../../node/data/bulk/plan.js';
-import { RowReader } from '../../../../../protocol/log/rows.js';
-import type { FoldedView } from '../../../../../protocol/log/view.js';
-import { nextTurn } from '../../../../../protocol/runtime/clock.js';
+import { BULK_SLICE_WEIGHT_MAX } from '../../../../../node/data/bulk/plan.js';
+import { LogRowReader } from '../../../../../protocol/log/rows.js';
+import type { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { openEventLoop } from '../../../../../protocol/runtime/event-loop.js';
-import { Background } from '../../../../../protocol/runtime/lifecycle.js';
+import { STEPS_PER_YIELD } from '../../../../../protocol/runtime/event-loop-yielder.js';
+import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { STEPS_PER_TURN } from '../../../../../protocol/runtime/slices.js';
 import { HISTORY } from '../../../../fixtures/protocol/log/fixture.js';
 import { scratchFolder } from '../../../../support/processes.js';
 import { largeAccount, largeOperations } from './large-account.js';
@@ -21,7 +21,7 @@ const ITEMS = 2400;
 /** A collection of garbage takes its time however cheap entries are. */
 const HELD_MS_MIN = 200;
 /** A step may read a dataset and its job, and the first turn of a change takes twice as many steps. */
-const READS_MAX = 5 * STEPS_PER_TURN;
+const READS_MAX = 5 * STEPS_PER_YIELD;
 const WHOLE_BYTES_MAX = 512 * 1024;
 
 const scratch = scratchFolder();
@@ -40,7 +40,7 @@ afterAll(async () => {
 /** The most records that one turn of the loop has read from the disk. */
 function countReads(): { most: number } {
   const counted = { most: 0 };
-  const spy = vi.spyOn(RowReader.prototype, 'record');
+  const spy = vi.spyOn(LogRowReader.prototype, 'record');
   const turn = () => {
     counted.most = Math.max(counted.most, spy.mock.calls.length);
     spy.mockClear();
@@ -64,7 +64,7 @@ it('no large operation holds the event loop, or reads or writes more than a slic
   });
   for (const operation of largeOperations(account, ITEMS, () => view.itemIds(HISTORY, 'collection')[0] ?? '')) {
     const [name] = operation;
-    (view as FoldedView).forgetSaved();
+    (view as MaterialisedAccountView).forgetSaved();
     reads.most = 0;
     const { status, bytes, isWhole } = await ask(operation);
     expect.soft(reads.most, name).toBeLessThanOrEqual(READS_MAX);
@@ -72,20 +72,20 @@ it('no large operation holds the event loop, or reads or writes more than a slic
     expect({ name, status, holds }).toEqual({ name, status: 200, holds: [] });
     expect(isWhole ? bytes : 0, name).toBeLessThan(WHOLE_BYTES_MAX);
     // The first slice of something new also has its creation, and marks it as deleted.
-    expect(most, name).toBeLessThanOrEqual(SLICE_WEIGHT + 2);
+    expect(most, name).toBeLessThanOrEqual(BULK_SLICE_WEIGHT_MAX + 2);
   }
-  expect(mostRead).toBeGreaterThanOrEqual(STEPS_PER_TURN);
+  expect(mostRead).toBeGreaterThanOrEqual(STEPS_PER_YIELD);
   const datasets = [...view.list('dataset')];
   expect([datasets.length, datasets.every(({ purged }) => purged)]).toEqual([3 * ITEMS, true]);
 });
 
 it('would have been told of one that does', async () => {
   const loop = openEventLoop(() => {});
-  await nextTurn();
-  new Background({ log: silentLogger }).run('computing', async () => {
+  await yieldToEventLoop();
+  new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
     for (const until = loop.cpuMs() + 1.2 * large.heldMs; loop.cpuMs() < until; );
   });
-  await nextTurn();
+  await yieldToEventLoop();
   loop.close();
   expect(large.holds.at(-1)).toMatchObject({ work: 'computing' });
 });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
-import { Visitor } from '../../../../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../../../../bin/demo/simulated-user.js';
 import { createNode } from '../../../../../node/node.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { openEventLoop } from '../../../../../protocol/runtime/event-loop.js';
@@ -48,7 +48,7 @@ export async function largeAccount(
   });
   const first = await createNode(options, DataFolder.open(folder, 'node'), QUIET);
   await first.start();
-  const admin = new Visitor(first.describe().url);
+  const admin = new SimulatedUser(first.describe().url);
   const headers = { 'x-api-key': TOKEN };
   const json = { email: 'ada@example.org', username: 'ada', password: 'the password of ada' };
   const { id: account } = await admin.api<{ id: string }>('/api/users', { method: 'POST', json, headers });

@@ -2,11 +2,11 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Visitor } from '../../../../../bin/demo/visitor.js';
+import { SimulatedUser } from '../../../../../bin/demo/simulated-user.js';
 import { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import { createNode, type GalaxyNode, openCore } from '../../../../../node/node.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
-import { LANE_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
+import { FAST_CHANNEL_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { startCoordinator, type TestCoordinator } from '../../../../fixtures/coordinator/support.js';
 import { newNodeOptions, promtool, QUIET, seriesIn, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
@@ -62,12 +62,12 @@ beforeAll(async () => {
   await node.start();
   await eventually('the node serves', () => coordinator.status().serving === 1);
 
-  const admin = new Visitor(node.describe().url);
+  const admin = new SimulatedUser(node.describe().url);
   const headers = { 'x-api-key': TOKEN };
   const json = { email: 'ada@example.org', username: 'ada', password: 'the password of ada' };
   const { id } = await admin.api<{ id: string }>('/api/users', { method: 'POST', json, headers });
   const key = await admin.api<string>(`/api/users/${id}/api_key`, { method: 'POST', headers });
-  const ada = new Visitor(coordinator.addresses().http);
+  const ada = new SimulatedUser(coordinator.addresses().http);
   ada.apiKey = key;
   const history = await ada.api<{ id: string }>('/api/histories', { method: 'POST', json: { name: 'Mine' } });
   paste = (text) => ada.paste(history.id, text, { ext: 'txt' });
@@ -174,10 +174,10 @@ describe('metrics', () => {
   });
 
   it('of both tell that a large file took the fast lane to the repository', async () => {
-    await paste(`${'a'.repeat(1023)}\n`.repeat(LANE_BYTES_MIN / 1024));
+    await paste(`${'a'.repeat(1023)}\n`.repeat(FAST_CHANNEL_BYTES_MIN / 1024));
     await eventually('the repository has received it there', async () => {
       const bytes = seriesIn(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
-      return (bytes ?? 0) > LANE_BYTES_MIN;
+      return (bytes ?? 0) > FAST_CHANNEL_BYTES_MIN;
     });
     expect(seriesIn(await nodeText())['galaxy_fast_lanes_total{result="missed"}']).toBe(0);
   });

@@ -2,11 +2,15 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { entryKey, LOG_NAMESPACE } from '../../../../../protocol/log/namespaces.js';
-import type { Runner } from '../../../../../protocol/ops/usage/engine.js';
-import { workOn } from '../../../../../protocol/ops/usage/engine-work.js';
-import { batchesOf } from '../../../../../protocol/ops/usage/layout.js';
-import { COLLECT_AFTER_MS, MERGE_AFTER_MS, mergeInMs } from '../../../../../protocol/ops/usage/usage.js';
+import { getEntryStoreKey, LOG_NAMESPACE } from '../../../../../protocol/log/namespaces.js';
+import type { DuckDbRunner } from '../../../../../protocol/ops/usage/engine.js';
+import { executeDuckDbRequest } from '../../../../../protocol/ops/usage/engine-work.js';
+import { listUsageBatches } from '../../../../../protocol/ops/usage/layout.js';
+import {
+  getUsageMergeDelayMs,
+  USAGE_COLLECT_DELAY_MS,
+  USAGE_MERGE_DELAY_MS,
+} from '../../../../../protocol/ops/usage/usage.js';
 import { hex, openTestLog, removeTestLogs } from '../../../../fixtures/protocol/log/fixture.js';
 import {
   DAY,
@@ -33,9 +37,9 @@ describe('the files of the usage tables', () => {
   it('cost nothing until somebody asks, and no DuckDB until a merge is due', async () => {
     const node = await openTestLog();
     let runs = 0;
-    const runner: Runner = (request) => {
+    const runner: DuckDbRunner = (request) => {
       runs += 1;
-      return workOn(request);
+      return executeDuckDbRequest(request);
     };
     const lazy = usageOn(node, { runner });
     await lazy.usage.start();
@@ -47,11 +51,14 @@ describe('the files of the usage tables', () => {
     const { usage, clock, files } = usageOn(node, { runner }, { isEager: true });
     await usage.start();
     await eventually('it waits', () => clock.timersLeft > 0);
-    clock.advance(COLLECT_AFTER_MS);
-    await eventually('there is a batch', async () => (await batchesOf(files)).length > 0 && clock.timersLeft > 0);
+    clock.advance(USAGE_COLLECT_DELAY_MS);
+    await eventually(
+      'there is a batch',
+      async () => (await listUsageBatches(files)).length > 0 && clock.timersLeft > 0,
+    );
     expect(runs).toBe(0);
-    clock.advance(MERGE_AFTER_MS);
-    await eventually('it is merged', async () => (await batchesOf(files)).length === 0);
+    clock.advance(USAGE_MERGE_DELAY_MS);
+    await eventually('it is merged', async () => (await listUsageBatches(files)).length === 0);
     expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10-09.parquet']);
     await write(node, jobOn(0, 1));
     await usage.stop();
@@ -61,11 +68,11 @@ describe('the files of the usage tables', () => {
 
   it('are merged when batches are old, many or large, and seldom while an old log is read', () => {
     const due = (count: number, bytes: number, isFilling: boolean, ms = 1000) =>
-      mergeInMs(Array(count).fill({ number: 1, path: '', bytes, writtenAt: 0 }), { ms, isFilling });
+      getUsageMergeDelayMs(Array(count).fill({ number: 1, path: '', bytes, writtenAt: 0 }), { ms, isFilling });
     expect(due(0, 0, false)).toBeUndefined();
-    expect(due(1, 100, false)).toBe(MERGE_AFTER_MS - 1000);
-    expect([due(1, 100, false, MERGE_AFTER_MS), due(200, 1, false), due(1, 2e6, false)]).toEqual([0, 0, 0]);
-    expect([due(10, 2e6, true), due(30, 2e6, true)]).toEqual([MERGE_AFTER_MS, 0]);
+    expect(due(1, 100, false)).toBe(USAGE_MERGE_DELAY_MS - 1000);
+    expect([due(1, 100, false, USAGE_MERGE_DELAY_MS), due(200, 1, false), due(1, 2e6, false)]).toEqual([0, 0, 0]);
+    expect([due(10, 2e6, true), due(30, 2e6, true)]).toEqual([USAGE_MERGE_DELAY_MS, 0]);
   });
 
   it('hold each record of a long log once, also when the process ends between a batch and its notes', async () => {
@@ -83,10 +90,10 @@ describe('the files of the usage tables', () => {
     await killed.usage.stop();
     const { rows, usage, files } = usageOn(node);
     expect(await rows(COUNT)).toEqual([[210, 210, 210]]);
-    expect((await batchesOf(files)).length).toBeGreaterThan(1);
+    expect((await listUsageBatches(files)).length).toBeGreaterThan(1);
     await usage.merge();
     expect(await rows(COUNT)).toEqual([[210, 210, 210]]);
-    expect(await batchesOf(files)).toEqual([]);
+    expect(await listUsageBatches(files)).toEqual([]);
   });
 
   it('answer rightly after a merge that ended halfway, and replace only the days that changed', async () => {
@@ -155,7 +162,7 @@ describe('the files of the usage tables', () => {
     expect(await first.rows(`SELECT user_id = '${before}' FROM jobs`)).toEqual([[false]]);
     await write(node, jobOn(0, 1));
     await first.usage.stop();
-    rmSync((await batchesOf(first.files)).at(-1)?.path ?? '');
+    rmSync((await listUsageBatches(first.files)).at(-1)?.path ?? '');
     expect(await usageOn(node, { key: () => Buffer.alloc(32, key) }).rows(COUNT)).toEqual([[2, 2, 2]]);
   });
 
@@ -174,7 +181,7 @@ describe('the files of the usage tables', () => {
     const node = await openTestLog();
     for (const account of [hex(1), hex(2)]) await node.log.append(account, () => jobOn(0));
     const [segment = ''] = Object.keys(await node.log.vector(hex(1)));
-    await node.store.commit([{ ns: LOG_NAMESPACE.entry, key: entryKey(segment, 2), delete: true }]);
+    await node.store.commit([{ ns: LOG_NAMESPACE.entry, key: getEntryStoreKey(segment, 2), delete: true }]);
     const { usage, files } = usageOn(node);
     expect((await usage.refresh()).lacking).toContain('damaged');
     expect(await rowsIn(files, COUNT)).toEqual([[1, 1, 1]]);

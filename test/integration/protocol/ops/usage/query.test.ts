@@ -2,19 +2,24 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { csvLines, jsonLine, reportLines, tableLines } from '../../../../../bin/shared-commands/usage-text.js';
-import { answerOf } from '../../../../../protocol/ops/usage/answers.js';
+import {
+  formatUsageCsv,
+  formatUsageReport,
+  formatUsageTable,
+  toTerminalSafeJson,
+} from '../../../../../bin/shared-commands/usage-text.js';
 import { QUERY_LIMITS } from '../../../../../protocol/ops/usage/engine.js';
 import { UsageFiles } from '../../../../../protocol/ops/usage/files.js';
-import { reportList, reportQuery } from '../../../../../protocol/ops/usage/named-reports.js';
+import { buildUsageReportQuery, listUsageReports } from '../../../../../protocol/ops/usage/named-reports.js';
+import { queryUsageTables } from '../../../../../protocol/ops/usage/query.js';
 import type { Cell, ReportInfo } from '../../../../../protocol/ops/usage/report.js';
 import {
-  type Change,
-  columnsOf,
-  dayOf,
+  getUsageColumns,
   TABLE_NAMES,
-  TABLES,
+  toUtcDateString,
   USAGE_FORMAT,
+  USAGE_TABLES,
+  type UsageRowChange,
 } from '../../../../../protocol/ops/usage/tables.js';
 import { cell, expectSection, table, textOf } from '../../../../fixtures/docs/markdown.js';
 import { DAY, engine, NOW, rowsIn } from '../../../../fixtures/protocol/ops/usage/world.js';
@@ -26,12 +31,19 @@ const folder = join(scratch.path, "it's [a]*", 'day=1', 'usage');
 const outside = join(scratch.path, 'outside.csv');
 const made = join(scratch.path, 'made');
 const ask = (sql: string, limits = {}, from = '') =>
-  answerOf(engine, { folder, sql, from, limits: { ...QUERY_LIMITS, ...limits } }).then((answer) => answer.table);
+  queryUsageTables(engine, { folder, sql, from, limits: { ...QUERY_LIMITS, ...limits } }).then(
+    (answer) => answer.table,
+  );
 
 beforeAll(async () => {
   let id = 0;
-  const row = (name: Change['table'], daysAgo: number, fields: object): Change => {
-    return { table: name, id: String(id++), day: dayOf(NOW - daysAgo * DAY), ...{ user_id: 'ada', ...fields } };
+  const row = (name: UsageRowChange['table'], daysAgo: number, fields: object): UsageRowChange => {
+    return {
+      table: name,
+      id: String(id++),
+      day: toUtcDateString(NOW - daysAgo * DAY),
+      ...{ user_id: 'ada', ...fields },
+    };
   };
   const job = { tool: 'cat', node: 'Uppsala', state: 'ok', cores: 2, submitted_at: NOW, in_workflow: false };
   const stored = { event: 'made', datatype: 'txt', is_copy: false };
@@ -156,11 +168,11 @@ describe('the reports', () => {
     ],
   };
   const report = (name: string, days: number | null) => {
-    const { sql, from } = reportQuery(name, { days, keepDays: null, nowMs: NOW });
+    const { sql, from } = buildUsageReportQuery(name, { days, keepDays: null, nowMs: NOW });
     return ask(sql, {}, from);
   };
 
-  it.each(reportList())('$name has the right figures, and the columns that it draws', async ({ name, plot }) => {
+  it.each(listUsageReports())('$name has the right figures, and the columns that it draws', async ({ name, plot }) => {
     const { columns, rows } = await report(name, null);
     expect(rows).toEqual(WANTED[name]);
     expect(columns).toEqual(expect.arrayContaining([plot.x, ...plot.y]));
@@ -186,7 +198,7 @@ describe('a printed answer', () => {
   const answer = { columns: ['+name', 'n'], rows, isCut: false };
 
   it('holds no formula and no control character', () => {
-    expect(csvLines(answer)).toEqual([
+    expect(formatUsageCsv(answer)).toEqual([
       "'+name,n",
       "'=1+1,-1",
       '\ufffd[2J\ufffd\ufffd,',
@@ -194,13 +206,13 @@ describe('a printed answer', () => {
       '"",2',
       `"' @x",3`,
     ]);
-    expect(tableLines(answer).slice(1, 4)).toEqual([
+    expect(formatUsageTable(answer).slice(1, 4)).toEqual([
       '=1+1       -1',
       '\ufffd[2J\ufffd\ufffd   NULL',
       'a,"b"\ufffdc    10',
     ]);
-    expect(jsonLine(answer)).toMatch(/^[ -~]*$/);
-    expect(JSON.parse(jsonLine(answer))).toEqual(answer);
+    expect(toTerminalSafeJson(answer)).toMatch(/^[ -~]*$/);
+    expect(JSON.parse(toTerminalSafeJson(answer))).toEqual(answer);
   });
 
   it('has bars in proportion, and sizes in units', () => {
@@ -214,7 +226,7 @@ describe('a printed answer', () => {
       ],
       isCut: false,
     };
-    expect(reportLines(info, sizes).slice(1)).toEqual([
+    expect(formatUsageReport(info, sizes).slice(1)).toEqual([
       `a         3.0 MB  ${'█'.repeat(30)}`,
       `b         1.0 MB  ${'█'.repeat(10)}`,
       'c            0 B',
@@ -227,15 +239,15 @@ describe('docs/operate/usage.md', () => {
 
   it('has the tables and the reports of the code', async () => {
     const tables = TABLE_NAMES.map((name) => {
-      const rows = columnsOf(name).map((column) => [`\`${column.name}\``, column.type, cell(column.about)]);
-      return `### ${name}\n\n${TABLES[name].about}\n\n${table(['column', 'type', 'meaning'], rows)}`;
+      const rows = getUsageColumns(name).map((column) => [`\`${column.name}\``, column.type, cell(column.about)]);
+      return `### ${name}\n\n${USAGE_TABLES[name].about}\n\n${table(['column', 'type', 'meaning'], rows)}`;
     });
     expectSection(FILE, 'tables', tables.join('\n\n'));
-    const reports = reportList().map(({ name, about }) => [`\`${name}\``, about]);
+    const reports = listUsageReports().map(({ name, about }) => [`\`${name}\``, about]);
     expectSection(FILE, 'reports', table(['report', 'question'], reports));
     const described = TABLE_NAMES.map((name) => `SELECT column_name, column_type FROM (DESCRIBE ${name})`);
     expect(await rowsIn(folder, described.join(' UNION ALL '))).toEqual(
-      TABLE_NAMES.flatMap(columnsOf).map(({ name, type }) => [name, type]),
+      TABLE_NAMES.flatMap(getUsageColumns).map(({ name, type }) => [name, type]),
     );
   });
 

@@ -1,17 +1,21 @@
 /** Which rows the entries of a log give. */
 import { afterAll, describe, expect, it } from 'vitest';
-import { takingAlong } from '../../../../../node/accounts/taking-along.js';
-import { importJob } from '../../../../../node/data/model-store/import-job.js';
-import { keptJobs } from '../../../../../node/data/model-store/kept-jobs.js';
-import { uuidOf } from '../../../../../node/formats/uuid.js';
-import { type EndFacts, type ToolEnd, toolEnd } from '../../../../../node/jobs/handler/tool-end.js';
-import { judge } from '../../../../../node/jobs/outputs/verdict.js';
+import { prepareAnonymousDataCopy } from '../../../../../node/accounts/anonymous-data-copy.js';
+import { buildImportJobDrafts } from '../../../../../node/data/model-store/import-job.js';
+import { buildImportedJobs } from '../../../../../node/data/model-store/imported-jobs.js';
+import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
+import {
+  determineToolExit,
+  type ToolExitEvidence,
+  type ToolExitStatus,
+} from '../../../../../node/jobs/handler/tool-exit.js';
+import { applyFailureRules } from '../../../../../node/jobs/outputs/failure-detection.js';
 import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
-import { readGa } from '../../../../../node/workflows/ga.js';
-import { innerId, jobId } from '../../../../../node/workflows/invocations/progress.js';
-import { draftsOfVersion } from '../../../../../node/workflows/versions.js';
-import type { Draft } from '../../../../../protocol/account/entry.js';
-import { failureOf } from '../../../../../protocol/ops/usage/rows.js';
+import { parseGaWorkflow } from '../../../../../node/workflows/ga.js';
+import { deriveStepJobId, deriveSubInvocationId } from '../../../../../node/workflows/invocations/progress.js';
+import { buildWorkflowVersionDrafts } from '../../../../../node/workflows/versions.js';
+import type { DraftEntry } from '../../../../../protocol/account/entry.js';
+import { classifyJobFailure } from '../../../../../protocol/ops/usage/rows.js';
 import {
   ACCOUNT,
   copy,
@@ -75,12 +79,12 @@ describe('the usage records', () => {
     const node = await openTestLog();
     const { rows, usage } = usageOn(node);
     const odd = { content: { ...holding('blob'), extension: 'My secret' } };
-    await write(node, signedUp, ran(FIRST, 1, { tool: uuidOf(hex(5)), toolVersion: 'secret' }));
+    await write(node, signedUp, ran(FIRST, 1, { tool: deriveDatasetUuid(hex(5)), toolVersion: 'secret' }));
     await write(node, submitted(SECOND), ended(SECOND, 0, { state: 'error', exitCode: 1, message: 'secret' }));
     await write(node, datasetCreated(hex(9), 3, odd));
     const all = String(await rows(EVERYTHING));
     expect(all).toContain('(user tool)');
-    for (const text of ['secret', uuidOf(hex(5)), ACCOUNT, FIRST, HISTORY]) expect(all).not.toContain(text);
+    for (const text of ['secret', deriveDatasetUuid(hex(5)), ACCOUNT, FIRST, HISTORY]) expect(all).not.toContain(text);
     const users =
       'SELECT count(*), count(DISTINCT user_id) FROM (FROM jobs UNION ALL BY NAME FROM storage UNION ALL BY NAME FROM accounts)';
     await usage.merge();
@@ -104,7 +108,7 @@ describe('the usage records', () => {
 
   it('are the same in whatever order the segments of two homes arrive, and a node has only its own', async () => {
     const [a, b] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
-    const step = jobId(hex(7), 0, 0);
+    const step = deriveStepJobId(hex(7), 0, 0);
     await write(a, signedUp, ran(FIRST, 7), submitted(SECOND), started(SECOND));
     await copy(a.log, b.log);
     // The first home goes on while it is cut off, and the second one does the same work on the next day.
@@ -164,8 +168,8 @@ describe('the usage records', () => {
     const ga = (steps: object[]) => ({ a_galaxy_workflow: 'true', name: 'secret', steps: { ...steps } });
     const inner = { id: 1, type: 'subworkflow', subworkflow: ga([tool(0), tool(1), tool(2)]) };
     const about = { workflow: hex(1), version: hex(2), history: HISTORY, inputs: {}, createdAt: NOW };
-    const [run, within] = [THIRD, innerId(THIRD, 1)];
-    const jobs = [jobId(run, 0, 0), jobId(run, 0, 1), jobId(within, 2, 0), FIRST];
+    const [run, within] = [THIRD, deriveSubInvocationId(THIRD, 1)];
+    const jobs = [deriveStepJobId(run, 0, 0), deriveStepJobId(run, 0, 1), deriveStepJobId(within, 2, 0), FIRST];
     await write(node, ...jobs.map((job) => ran(job, 1)));
     await write(
       node,
@@ -174,7 +178,13 @@ describe('the usage records', () => {
       { type: 'invocation.created', payload: { id: within, ...about, parent: { invocation: run, step: 1 } } },
     );
     await usage.refresh();
-    await write(node, draftsOfVersion({ id: hex(2), workflow: hex(1), createdAt: NOW }, readGa(ga([tool(0), inner]))));
+    await write(
+      node,
+      buildWorkflowVersionDrafts(
+        { id: hex(2), workflow: hex(1), createdAt: NOW },
+        parseGaWorkflow(ga([tool(0), inner])),
+      ),
+    );
     const sql = `SELECT in_workflow, r.steps, r.state, count(*) FROM jobs FULL JOIN workflow_runs r ON r.id = workflow_run_id
       GROUP BY ALL ORDER BY ALL`;
     expect(await rows(sql)).toEqual([
@@ -189,30 +199,30 @@ describe('the usage records', () => {
     await write(node, historyCreated(), ran(FIRST, 1));
     node.clock.ms += DAY;
     const now = node.clock.ms;
-    await node.log.append(hex(0xa2), await takingAlong(node.log, ACCOUNT, hex(0xa2)));
-    const archived = { tool_id: 'secret', state: 'ok' } as Parameters<typeof keptJobs>[0][number];
+    await node.log.append(hex(0xa2), await prepareAnonymousDataCopy(node.log, ACCOUNT, hex(0xa2)));
+    const archived = { tool_id: 'secret', state: 'ok' } as Parameters<typeof buildImportedJobs>[0][number];
     const ids = { datasets: new Map(), collections: new Map() };
     const into = { history: HISTORY, now, node: 'node-a', nextId: () => idAt(now, 1), ids, timeOf: () => now };
-    const [first, second] = keptJobs([archived], into).drafts as [Draft, Draft];
+    const [first, second] = buildImportedJobs([archived], into).drafts as [DraftEntry, DraftEntry];
     await write(node, first);
     await usage.refresh();
     await usage.merge();
-    await write(node, second, importJob(idAt(now, 2), HISTORY, now, 'node-a'));
+    await write(node, second, buildImportJobDrafts(idAt(now, 2), HISTORY, now, 'node-a'));
     expect(await rows('SELECT tool FROM jobs ORDER BY ALL')).toEqual([['__IMPORT_HISTORY__'], ['cat']]);
   });
 
   it('tell the kind of a failure from what nodes say of it', () => {
     const spec = { limits: { walltimeMs: 1000, logBytesMax: 10, outputBytesMax: 10 }, work: {} } as RunSpec;
     const stopped = (marks: object) => {
-      const facts = { marks, logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 } as EndFacts;
-      return (toolEnd(spec, facts) as ToolEnd).stopped?.message;
+      const facts = { marks, logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 } as ToolExitEvidence;
+      return (determineToolExit(spec, facts) as ToolExitStatus).stopped?.message;
     };
     const judged = (exitCode: number | null, level: 'fatal' | 'fatal_oom') =>
-      judge({ exitCode, signal: 'SIGSEGV', stdout: '', stderr: '' }, [
+      applyFailureRules({ exitCode, signal: 'SIGSEGV', stdout: '', stderr: '' }, [
         { when: 'exit-code', from: 1, to: 9, level, description: '' },
       ]).message;
     const kind = (message: string | undefined, more = {}) =>
-      failureOf({ state: 'error', exitCode: 1, startedAt: 1, message, ...more }, 0);
+      classifyJobFailure({ state: 'error', exitCode: 1, startedAt: 1, message, ...more }, 0);
     expect(['walltime', 'stdout', 'output', 'filled'].map((by) => kind(stopped({ stopped: by })))).toEqual([
       'time',
       'output',

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../../protocol/runtime/errors.js';
 import type { ByteStream, Host } from '../../../../../protocol/runtime/p2p/host.js';
-import { receive, send } from '../../../../../protocol/wire/bulk.js';
+import { toStreamSink, toStreamSource } from '../../../../../protocol/wire/bulk.js';
 import { connect, Hosts, KINDS, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { deferred } from '../../../../fixtures/protocol/wire/fixture.js';
 
@@ -58,7 +58,7 @@ describe('bulk bytes between two hosts', () => {
       });
       const stream = await from.openStream(to.peerId, PROTOCOL, soon());
       const sent = randomSource(64);
-      await pipe(sent.source, send(stream));
+      await pipe(sent.source, toStreamSink(stream));
       for await (const _ of stream.source()) throw new Error('nothing was to come back');
       expect(await arrived).toEqual({ bytes: 64 * MiB, digest: sent.digest() });
     }
@@ -69,12 +69,12 @@ describe('bulk bytes between two hosts', () => {
     const back = randomSource(64);
     let there: ReturnType<typeof hashOf> | undefined;
     await b.handle(PROTOCOL, LIMITS, async (stream) => {
-      there = hashOf(receive(stream));
-      await Promise.all([there, pipe(back.source, send(stream))]);
+      there = hashOf(toStreamSource(stream));
+      await Promise.all([there, pipe(back.source, toStreamSink(stream))]);
     });
     const stream = await a.openStream(b.peerId, PROTOCOL, soon());
     const out = randomSource(64);
-    const [arrived] = await Promise.all([pipe(receive(stream), hashOf), pipe(out.source, send(stream))]);
+    const [arrived] = await Promise.all([pipe(toStreamSource(stream), hashOf), pipe(out.source, toStreamSink(stream))]);
     expect(arrived).toEqual({ bytes: 64 * MiB, digest: back.digest() });
     expect(await there).toEqual({ bytes: 64 * MiB, digest: out.digest() });
   });
@@ -235,7 +235,7 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
       await stream.write(Buffer.from('I know enough'));
     });
     const stream = await a.openStream(b.peerId, PROTOCOL, soon());
-    await pipe(randomSource(16).source, send(stream));
+    await pipe(randomSource(16).source, toStreamSink(stream));
     expect(await all(stream.source())).toBe('I know enough');
   });
 

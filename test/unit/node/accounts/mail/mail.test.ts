@@ -3,8 +3,13 @@ import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { carrierOf } from '../../../../../node/accounts/mail/from-options.js';
-import { type Carrier, LETTERS_MAX, type Letter, Mail } from '../../../../../node/accounts/mail/mail.js';
+import { createMailTransport } from '../../../../../node/accounts/mail/from-options.js';
+import {
+  Mail,
+  type MailMessage,
+  type MailTransport,
+  QUEUED_EMAILS_MAX,
+} from '../../../../../node/accounts/mail/mail.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../../node/options.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -34,11 +39,11 @@ const options = (change: Partial<NodeOptions>): NodeOptions => ({
   'mail.from': 'galaxy@institute.example',
   ...change,
 });
-const letter = (id = 'one'): Letter => ({
+const letter = (id = 'one'): MailMessage => ({
   ...{ id, to: 'ada@example.org', subject: 'Grüße\r\nBcc: eve@example.org', text: 'your jobs ended' },
   until: clock.now() + 86_400_000,
 });
-const begin = async (carrier: Carrier | undefined) => {
+const begin = async (carrier: MailTransport | undefined) => {
   mail = new Mail({ store, clock, log: silentLogger, carrier });
   await mail.start();
   return mail;
@@ -47,7 +52,7 @@ const begin = async (carrier: Carrier | undefined) => {
 it('is given to the server with the password of a file, and its subject stays one line', async () => {
   const passwordFile = join(tmpdir(), `galaxy-mail-password-${process.pid}`);
   await writeFile(passwordFile, 'correct horse\n');
-  const carrier = await carrierOf(options({ 'mail.user': 'node', 'mail.passwordFile': passwordFile }));
+  const carrier = await createMailTransport(options({ 'mail.user': 'node', 'mail.passwordFile': passwordFile }));
   await rm(passwordFile);
   const sender = await begin(carrier);
   await sender.send(letter());
@@ -59,7 +64,7 @@ it('is given to the server with the password of a file, and its subject stays on
 });
 
 it('is named anew when it is about the same again, so that no mailbox takes it for the first', async () => {
-  const carrier = await carrierOf(options({}));
+  const carrier = await createMailTransport(options({}));
   const first = letter();
   for (const until of [first.until, first.until, first.until + 1]) await carrier?.carry({ ...first, until });
   const names = server.letters.map(({ text }) => /^Message-ID: (.+)$/im.exec(text)?.[1]?.trim());
@@ -67,20 +72,22 @@ it('is named anew when it is about the same again, so that no mailbox takes it f
 });
 
 it('is not sent at all where encryption is wanted and the server has none', async () => {
-  const carrier = await carrierOf(options({ 'mail.security': 'starttls', 'mail.user': 'node', 'mail.password': 'x' }));
+  const carrier = await createMailTransport(
+    options({ 'mail.security': 'starttls', 'mail.user': 'node', 'mail.password': 'x' }),
+  );
   await expect(carrier?.carry(letter())).rejects.toThrow();
   expect(server.said.filter((line) => /^(AUTH|MAIL)/.test(line))).toEqual([]);
 });
 
 it('waits on disk while the server does not take it, also over a restart', async () => {
   server.refuse = '451 later';
-  const carrier = await carrierOf(options({}));
+  const carrier = await createMailTransport(options({}));
   let tried: () => void = () => {};
   const first = new Promise<void>((resolve) => {
     tried = resolve;
   });
   const before = await begin({
-    carry: (one) => (carrier as Carrier).carry(one).finally(() => tried()),
+    carry: (one) => (carrier as MailTransport).carry(one).finally(() => tried()),
   });
   await before.send(letter());
   await first;
@@ -93,13 +100,13 @@ it('waits on disk while the server does not take it, also over a restart', async
 
 it('is given up when the server refuses it for good', async () => {
   server.refuse = '550 nobody here';
-  const carrier = await carrierOf(options({}));
+  const carrier = await createMailTransport(options({}));
   expect(await carrier?.carry(letter())).toBe('refused');
 });
 
 it('is refused beyond a number that waits, and where none is sent', async () => {
   const sender = await begin({ carry: () => new Promise(() => {}) });
-  for (let n = 0; n < LETTERS_MAX; n += 1) await sender.send(letter(`letter ${n}`));
+  for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(letter(`letter ${n}`));
   await expect(sender.send(letter('one more'))).rejects.toMatchObject({ code: 'mail/full' });
   await sender.send(letter('letter 7'));
   const off = new Mail({ store, clock, log: silentLogger, carrier: undefined });
@@ -107,14 +114,14 @@ it('is refused beyond a number that waits, and where none is sent', async () => 
 });
 
 it('is not begun with options that cannot work', async () => {
-  await expect(carrierOf(options({ 'mail.from': null }))).rejects.toThrow('mail.from is not');
-  await expect(carrierOf(options({ 'mail.user': 'node' }))).rejects.toThrow('mail.passwordFile');
-  expect(await carrierOf(options({ 'mail.server': null }))).toBeUndefined();
+  await expect(createMailTransport(options({ 'mail.from': null }))).rejects.toThrow('mail.from is not');
+  await expect(createMailTransport(options({ 'mail.user': 'node' }))).rejects.toThrow('mail.passwordFile');
+  expect(await createMailTransport(options({ 'mail.server': null }))).toBeUndefined();
 });
 
 it('drops letters to an erased address that wait in memory only', async () => {
   const sender = await begin({ carry: () => new Promise(() => {}) });
-  for (let n = 0; n < LETTERS_MAX; n += 1) await sender.send(letter(`${n}`), { persist: false });
+  for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(letter(`${n}`), { persist: false });
   await sender.erase('Ada@example.org');
   await expect(sender.send(letter())).resolves.toBeUndefined();
 });

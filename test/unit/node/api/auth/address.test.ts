@@ -1,6 +1,6 @@
 import { type FastifyRequest, fastify } from 'fastify';
 import { describe, expect, it } from 'vitest';
-import { addressOf, installAuth } from '../../../../../node/api/http/auth.js';
+import { getRequestClientAddress, installAuth } from '../../../../../node/api/http/auth.js';
 import { parseCidr } from '../../../../../protocol/runtime/addresses.js';
 import { openDoor } from '../../../../fixtures/node/api/auth/door.js';
 
@@ -11,26 +11,30 @@ function request(socket: object, forwarded?: string): FastifyRequest {
 
 describe("a visitor's address", () => {
   it('is that of the connection, whatever the visitor says of herself', () => {
-    expect(addressOf(request({ remoteAddress: '192.0.2.1' }, '198.51.100.7'), [])).toBe('192.0.2.1');
+    expect(getRequestClientAddress(request({ remoteAddress: '192.0.2.1' }, '198.51.100.7'), [])).toBe('192.0.2.1');
   });
 
   it('is what the coordinator says when the request came through the tunnel, so that each is counted by herself', () => {
     const tunnel = { remoteAddress: '12D3Koo', remotePeer: '12D3Koo' };
-    expect(addressOf(request(tunnel, '198.51.100.7'), [])).toBe('198.51.100.7');
-    expect(addressOf(request(tunnel, '198.51.100.8'), [])).toBe('198.51.100.8');
-    expect(addressOf(request(tunnel), [])).toBe('12D3Koo');
-    expect(addressOf(request({}), [])).toBe('unknown');
+    expect(getRequestClientAddress(request(tunnel, '198.51.100.7'), [])).toBe('198.51.100.7');
+    expect(getRequestClientAddress(request(tunnel, '198.51.100.8'), [])).toBe('198.51.100.8');
+    expect(getRequestClientAddress(request(tunnel), [])).toBe('12D3Koo');
+    expect(getRequestClientAddress(request({}), [])).toBe('unknown');
   });
 
   it('is what a trusted proxy says, and that of the connection where it comes past the proxy', () => {
     const proxies = ['127.0.0.1', '192.0.2.0/24'].map(parseCidr);
-    expect(addressOf(request({ remoteAddress: '127.0.0.1' }, '198.51.100.7'), proxies)).toBe('198.51.100.7');
-    // What she wrote herself stands left of what the proxy added.
-    expect(addressOf(request({ remoteAddress: '::ffff:127.0.0.1' }, '10.9.9.9, 198.51.100.7'), proxies)).toBe(
+    expect(getRequestClientAddress(request({ remoteAddress: '127.0.0.1' }, '198.51.100.7'), proxies)).toBe(
       '198.51.100.7',
     );
-    expect(addressOf(request({ remoteAddress: '203.0.113.1' }, '198.51.100.7'), proxies)).toBe('203.0.113.1');
-    expect(addressOf(request({ remoteAddress: '127.0.0.1' }), proxies)).toBe('127.0.0.1');
+    // What she wrote herself stands left of what the proxy added.
+    expect(
+      getRequestClientAddress(request({ remoteAddress: '::ffff:127.0.0.1' }, '10.9.9.9, 198.51.100.7'), proxies),
+    ).toBe('198.51.100.7');
+    expect(getRequestClientAddress(request({ remoteAddress: '203.0.113.1' }, '198.51.100.7'), proxies)).toBe(
+      '203.0.113.1',
+    );
+    expect(getRequestClientAddress(request({ remoteAddress: '127.0.0.1' }), proxies)).toBe('127.0.0.1');
   });
 
   it('behind a trusted proxy is her own: wrong passwords of one lock nobody else out', async () => {

@@ -1,11 +1,11 @@
 import { deflateRawSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { archiveMembers } from '../../../../../node/commands/tool-test/archive.js';
-import { ContentFault } from '../../../../../node/commands/tool-test/produced.js';
+import { listArchiveMembersSync } from '../../../../../node/commands/tool-test/archive.js';
+import { UnreadableTestFileError } from '../../../../../node/commands/tool-test/test-file.js';
 import { tarOf, zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
 
 const named = (bytes: Buffer) =>
-  archiveMembers(bytes, 'x')?.map(({ name, bytes: read }) => [name, read().toString('utf8')]);
+  listArchiveMembersSync(bytes, 'x')?.map(({ name, bytes: read }) => [name, read().toString('utf8')]);
 
 describe('members of an archive', () => {
   it('of a zip, packed and plain', () => {
@@ -33,20 +33,20 @@ describe('members of an archive', () => {
   });
 
   it('of what is no archive: there are none', () => {
-    expect(archiveMembers(Buffer.from('text'), 'x')).toBeUndefined();
+    expect(listArchiveMembersSync(Buffer.from('text'), 'x')).toBeUndefined();
   });
 
   it('of a damaged archive: said by name', () => {
     const zip = zipOf([['a', 'b']]);
-    expect(() => archiveMembers(zip.subarray(0, zip.length - 30), 'x')).toThrow(ContentFault);
-    expect(() => archiveMembers(Buffer.concat([Buffer.from('PK'), Buffer.alloc(100)]), 'x')).toThrow(
+    expect(() => listArchiveMembersSync(zip.subarray(0, zip.length - 30), 'x')).toThrow(UnreadableTestFileError);
+    expect(() => listArchiveMembersSync(Buffer.concat([Buffer.from('PK'), Buffer.alloc(100)]), 'x')).toThrow(
       'x is a damaged zip archive',
     );
   });
 
   it('packed by a method that cannot be opened: said when it is read', () => {
     const zip = zipOf([['a', 'b']], { method: 12, pack: deflateRawSync });
-    const [member] = archiveMembers(zip, 'x') ?? [];
+    const [member] = listArchiveMembersSync(zip, 'x') ?? [];
     expect(() => member?.bytes()).toThrow('packed by a method (12)');
   });
 });

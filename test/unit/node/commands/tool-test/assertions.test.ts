@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { assertionNames, checkAssertions } from '../../../../../node/commands/tool-test/assertions.js';
-import { ProducedFile } from '../../../../../node/commands/tool-test/produced.js';
+import { checkAssertions, listSupportedAssertions } from '../../../../../node/commands/tool-test/assertions.js';
+import { ToolTestFile } from '../../../../../node/commands/tool-test/test-file.js';
 import type { Assertion } from '../../../../../node/toolbox/wrapper/test-case.js';
 import { tarOf, zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
 
@@ -11,7 +11,7 @@ function assertion(name: string, attributes: Record<string, string> = {}, childr
 }
 
 function holds(content: string | Buffer, ...assertions: Assertion[]): boolean {
-  const { problems, notRun } = checkAssertions(new ProducedFile(Buffer.from(content), 'out'), assertions);
+  const { problems, notRun } = checkAssertions(new ToolTestFile(Buffer.from(content), 'out'), assertions);
   expect(notRun).toEqual([]);
   return problems.length === 0;
 }
@@ -137,7 +137,7 @@ describe('of JSON', () => {
 });
 
 describe('what cannot be asked', () => {
-  const check = (one: Assertion) => checkAssertions(new ProducedFile(Buffer.from('x'), 'out'), [one]);
+  const check = (one: Assertion) => checkAssertions(new ToolTestFile(Buffer.from('x'), 'out'), [one]);
 
   it('because a library is missing: the test is not run, and says so', () => {
     expect(check(assertion('has_h5_keys', { keys: 'a' }))).toEqual({
@@ -159,7 +159,7 @@ describe('what cannot be asked', () => {
   });
 
   it('is not in the list of those that are known', () => {
-    expect(assertionNames()).toContain('has_archive_member');
-    expect(assertionNames()).not.toContain('has_h5_keys');
+    expect(listSupportedAssertions()).toContain('has_archive_member');
+    expect(listSupportedAssertions()).not.toContain('has_h5_keys');
   });
 });

@@ -1,10 +1,14 @@
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { type Comparison, checkSums, compareFiles } from '../../../../../node/commands/tool-test/compare.js';
-import { ProducedFile } from '../../../../../node/commands/tool-test/produced.js';
+import {
+  compareFiles,
+  type FileComparisonOptions,
+  verifyOutputChecksums,
+} from '../../../../../node/commands/tool-test/compare.js';
+import { ToolTestFile } from '../../../../../node/commands/tool-test/test-file.js';
 
-const PLAIN: Comparison = {
+const PLAIN: FileComparisonOptions = {
   compare: 'diff',
   linesDiff: 0,
   delta: 10_000,
@@ -13,8 +17,13 @@ const PLAIN: Comparison = {
   decompress: false,
 };
 
-function compared(expected: string | Buffer, produced: string | Buffer, how: Partial<Comparison> = {}, name = 'e.txt') {
-  const file = (content: string | Buffer, label: string) => new ProducedFile(Buffer.from(content), label);
+function compared(
+  expected: string | Buffer,
+  produced: string | Buffer,
+  how: Partial<FileComparisonOptions> = {},
+  name = 'e.txt',
+) {
+  const file = (content: string | Buffer, label: string) => new ToolTestFile(Buffer.from(content), label);
   return compareFiles(file(expected, name), file(produced, 'out'), { ...PLAIN, ...how });
 }
 
@@ -119,18 +128,22 @@ it('a comparison of images is not made here, and says what it needs', () => {
 });
 
 describe('sums', () => {
-  const file = new ProducedFile(Buffer.from('abc'), 'out');
+  const file = new ToolTestFile(Buffer.from('abc'), 'out');
   const sum = (algorithm: string) => createHash(algorithm).update('abc').digest('hex');
 
   it('are taken as md5 and as checksum with its algorithm', () => {
-    expect(checkSums(file, { md5: sum('md5'), checksum: undefined })).toBeUndefined();
+    expect(verifyOutputChecksums(file, { md5: sum('md5'), checksum: undefined })).toBeUndefined();
     for (const algorithm of ['sha1', 'sha256', 'sha512']) {
-      expect(checkSums(file, { md5: undefined, checksum: `${algorithm}$${sum(algorithm)}` })).toBeUndefined();
+      expect(
+        verifyOutputChecksums(file, { md5: undefined, checksum: `${algorithm}$${sum(algorithm)}` }),
+      ).toBeUndefined();
     }
   });
 
   it('that differ are said with both values', () => {
-    expect(checkSums(file, { md5: 'aa', checksum: undefined })).toBe(`the md5 of out is ${sum('md5')}, not aa`);
-    expect(checkSums(file, { md5: undefined, checksum: 'odd$1' })).toBe('the checksum "odd" is not known');
+    expect(verifyOutputChecksums(file, { md5: 'aa', checksum: undefined })).toBe(
+      `the md5 of out is ${sum('md5')}, not aa`,
+    );
+    expect(verifyOutputChecksums(file, { md5: undefined, checksum: 'odd$1' })).toBe('the checksum "odd" is not known');
   });
 });

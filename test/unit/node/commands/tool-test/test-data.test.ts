@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TestData } from '../../../../../node/commands/tool-test/test-data.js';
-import { placeTestTables, testTableFiles } from '../../../../../node/commands/tool-test/test-tables.js';
+import { TestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
+import { findTestDataTableFiles, installTestDataTables } from '../../../../../node/commands/tool-test/test-tables.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 
 let root: string;
@@ -26,7 +26,7 @@ describe('files of a test', () => {
     const near = write('tools/one/test-data/a');
     write('test-data/a');
     const far = write('test-data/b');
-    const data = new TestData(wrapper, join(root, 'tools/one'));
+    const data = new TestDataLocator(wrapper, join(root, 'tools/one'));
     expect(data.find('a')).toBe(near);
     expect(data.find('b')).toBe(far);
     expect(data.find('c')).toBeUndefined();
@@ -35,7 +35,7 @@ describe('files of a test', () => {
   it('never lead out of test-data', () => {
     const wrapper = write('t.xml');
     write('test-data/a');
-    const data = new TestData(wrapper, root);
+    const data = new TestDataLocator(wrapper, root);
     expect(data.find('../t.xml')).toBeUndefined();
     expect(data.find(wrapper)).toBeUndefined();
     expect(data.find('a\0')).toBeUndefined();
@@ -46,7 +46,7 @@ describe('files of a test', () => {
     write('test-data/d/one');
     write('test-data/d/e/two');
     symlinkSync(wrapper, join(root, 'test-data/d/link'));
-    const data = new TestData(wrapper, root);
+    const data = new TestDataLocator(wrapper, root);
     expect(data.filesBelow(data.find('d')!)).toEqual(['e/two', 'one']);
   });
 });
@@ -61,8 +61,8 @@ describe('data tables of a test', () => {
     const wrapper = write('tools/one/sub/t.xml');
     const one = write('tools/one/tool_data_table_conf.xml.test');
     const two = write('tools/two/tool_data_table_conf.xml.test');
-    expect(testTableFiles([join(root, 'tools')])).toEqual([one, two]);
-    expect(testTableFiles([wrapper])).toEqual([one]);
+    expect(findTestDataTableFiles([join(root, 'tools')])).toEqual([one, two]);
+    expect(findTestDataTableFiles([wrapper])).toEqual([one]);
   });
 
   it('are read by the node, with the files beside the wrapper', () => {
@@ -70,7 +70,7 @@ describe('data tables of a test', () => {
     write('one/tool_data_table_conf.xml.test', TABLES);
     write('one/test-data/mine.loc', 'v\tName\t/p\n');
     const folder = join(root, 'tool-data');
-    placeTestTables([wrapper], folder);
+    installTestDataTables([wrapper], folder);
     expect(createDataTables({ folder }).table('mine')?.rows).toEqual([['v', 'Name', '/p']]);
     expect(readFileSync(join(root, 'one/tool_data_table_conf.xml.test'), 'utf8')).toBe(TABLES);
   });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planInputs, settle } from '../../../../../node/commands/tool-test/test-inputs.js';
-import { loaded } from '../../../../../node/toolbox/loaded.js';
+import { fillInputPlaceholders, planTestInputs } from '../../../../../node/commands/tool-test/test-inputs.js';
+import { asLoadedTool } from '../../../../../node/toolbox/loaded.js';
 import { temporaryFolder, toolboxOf } from '../../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -20,9 +20,9 @@ async function planned(inputs: string, test: string) {
       <tests><test>${test}</test></tests></tool>`,
   });
   expect(toolbox.problems()).toEqual([]);
-  const tool = loaded(toolbox.tool('t')!);
-  const plan = planInputs(tool.inputs, tool.tests[0]!.inputs);
-  const state = settle(plan.state, {
+  const tool = asLoadedTool(toolbox.tool('t')!);
+  const plan = planTestInputs(tool.inputs, tool.tests[0]!.inputs);
+  const state = fillInputPlaceholders(plan.state, {
     file: (index) => plan.files[index]!.file,
     collection: (index) => plan.collections[index]!.type,
   });

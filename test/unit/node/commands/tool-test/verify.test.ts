@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TestData } from '../../../../../node/commands/tool-test/test-data.js';
-import { type ProducedDataset, verifyDataset } from '../../../../../node/commands/tool-test/verify.js';
+import { TestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
+import { type TestOutputDataset, verifyDataset } from '../../../../../node/commands/tool-test/verify.js';
 import type { TestExpectation } from '../../../../../node/toolbox/wrapper/test-case.js';
 import { parseTests } from '../../../../../node/toolbox/wrapper/test-xml.js';
 import { parseXml } from '../../../../../node/toolbox/wrapper/wrapper-xml.js';
@@ -28,8 +28,8 @@ function expectation(output: string): TestExpectation {
   return test!.outputs[0]!;
 }
 
-async function verdict(output: string, text: string | undefined, more: Partial<ProducedDataset> = {}) {
-  const produced: ProducedDataset = {
+async function verdict(output: string, text: string | undefined, more: Partial<TestOutputDataset> = {}) {
+  const produced: TestOutputDataset = {
     name: 'Made',
     extension: 'txt',
     path: text === undefined ? undefined : write('out.dat', text),
@@ -41,7 +41,7 @@ async function verdict(output: string, text: string | undefined, more: Partial<P
     extraFiles: new Map(),
     ...more,
   };
-  const data = new TestData(write('t.xml', ''), root);
+  const data = new TestDataLocator(write('t.xml', ''), root);
   return verifyDataset('out', expectation(output), produced, { data, signal: new AbortController().signal });
 }
 

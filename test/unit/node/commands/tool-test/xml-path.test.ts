@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findAll, parseOutputXml, xmlText } from '../../../../../node/commands/tool-test/xml-path.js';
+import { findXmlElements, parseOutputXml, serializeXmlNode } from '../../../../../node/commands/tool-test/xml-path.js';
 
 const DOCUMENT = `<?xml version="1.0"?>
 <!DOCTYPE library [<!ELEMENT library ANY>]>
@@ -10,7 +10,7 @@ const DOCUMENT = `<?xml version="1.0"?>
 </library>`;
 
 const root = parseOutputXml(DOCUMENT);
-const found = (path: string) => findAll(root, path).map(({ tag, text }) => `${tag}:${text.trim()}`);
+const found = (path: string) => findXmlElements(root, path).map(({ tag, text }) => `${tag}:${text.trim()}`);
 
 describe('paths to elements, as ElementTree has them', () => {
   it.each([
@@ -35,13 +35,13 @@ describe('paths to elements, as ElementTree has them', () => {
   });
 
   it('that cannot be read are said', () => {
-    expect(() => findAll(root, 'book[')).toThrow('cannot be read');
+    expect(() => findXmlElements(root, 'book[')).toThrow('cannot be read');
   });
 });
 
 it('an element as text has its attributes, its text and its children', () => {
-  const [book] = findAll(root, 'book[2]');
-  expect(xmlText(book!)).toBe('<book id="2"><title>Two &amp; more</title><page></page></book>');
+  const [book] = findXmlElements(root, 'book[2]');
+  expect(serializeXmlNode(book!)).toBe('<book id="2"><title>Two &amp; more</title><page></page></book>');
 });
 
 it('what is not XML is said with its line', () => {

@@ -1,15 +1,15 @@
 /** Changes that are larger than a slice, on a real log: what a refusal, a crash and other writers leave of them. */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
-import { Changes, type ChangesDeps } from '../../../../../node/data/bulk/changes.js';
-import { type Plan, SLICE_WEIGHT, type Step } from '../../../../../node/data/bulk/plan.js';
+import { BulkChanges, type BulkChangesDeps } from '../../../../../node/data/bulk/changes.js';
+import { BULK_SLICE_WEIGHT_MAX, type BulkPlan, type BulkStep } from '../../../../../node/data/bulk/plan.js';
 import { Collections } from '../../../../../node/data/collections/collections.js';
-import { historyDeletion } from '../../../../../node/data/histories/purge.js';
+import { generateHistoryDeletion } from '../../../../../node/data/histories/purge.js';
 import { NODE_NAMESPACE } from '../../../../../node/namespaces.js';
 import type { HistoryRecord } from '../../../../../protocol/account/records.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../../../../protocol/runtime/event-loop-yielder.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { Slices } from '../../../../../protocol/runtime/slices.js';
 import { storeErrors } from '../../../../../protocol/runtime/store/store-errors.js';
 import {
   ACCOUNT,
@@ -29,10 +29,10 @@ import { eventually } from '../../../../support/stand-alone.js';
 
 afterEach(removeTestLogs);
 
-const IDS = Array.from({ length: 4 * SLICE_WEIGHT }, (_, index) => hex(0x1000 + index));
-const PURGE: Plan = {
+const IDS = Array.from({ length: 4 * BULK_SLICE_WEIGHT_MAX }, (_, index) => hex(0x1000 + index));
+const PURGE: BulkPlan = {
   name: 'purging',
-  steps: (view) => historyDeletion(view, view.get('history', HISTORY) as HistoryRecord, true),
+  steps: (view) => generateHistoryDeletion(view, view.get('history', HISTORY) as HistoryRecord, true),
 };
 
 async function filled(): Promise<TestLog> {
@@ -43,14 +43,14 @@ async function filled(): Promise<TestLog> {
 }
 
 /** `before` is awaited before each append, with its number. Two of them come before the first stored slice. */
-function changesOn(test: TestLog, before?: (append: number) => unknown, more: Partial<ChangesDeps> = {}) {
+function changesOn(test: TestLog, before?: (append: number) => unknown, more: Partial<BulkChangesDeps> = {}) {
   let [appends, id] = [0, 0x9000];
   const ids = { next: () => hex(++id) };
   const append: TestLog['log']['append'] = async (...given) => {
     await before?.(++appends);
     return test.log.append(...given);
   };
-  const changes = new Changes({
+  const changes = new BulkChanges({
     ...{ log: { append }, store: test.store, leases: test.leases, whenHere: async () => {} },
     ...{ ids, clock: systemClock, logger: silentLogger, ...more },
   });
@@ -78,7 +78,7 @@ async function crashed(): Promise<TestLog> {
   await changes.stop();
   await test.close();
   const again = await openTestLog({ folder: test.folder });
-  expect(await purged(again)).toEqual({ history: false, datasets: 2 * SLICE_WEIGHT - 1 });
+  expect(await purged(again)).toEqual({ history: false, datasets: 2 * BULK_SLICE_WEIGHT_MAX - 1 });
   return again;
 }
 
@@ -88,13 +88,19 @@ describe('a large change', () => {
     const sizes: number[] = [];
     test.log.onApplied(({ entries }) => sizes.push(entries.length));
     await changesOn(test).changes.write(ACCOUNT, PURGE);
-    expect(sizes).toEqual([SLICE_WEIGHT, SLICE_WEIGHT, SLICE_WEIGHT, SLICE_WEIGHT, 2]);
+    expect(sizes).toEqual([
+      BULK_SLICE_WEIGHT_MAX,
+      BULK_SLICE_WEIGHT_MAX,
+      BULK_SLICE_WEIGHT_MAX,
+      BULK_SLICE_WEIGHT_MAX,
+      2,
+    ]);
     expect(await left(test)).toBe(0);
   });
 
   it('writes nothing when its last step is refused', async () => {
     const test = await filled();
-    const steps: Plan['steps'] = (view) => [...PURGE.steps(view), { type: 'dataset.purged', payload: {} }];
+    const steps: BulkPlan['steps'] = (view) => [...PURGE.steps(view), { type: 'dataset.purged', payload: {} }];
     const written = changesOn(test).changes.write(ACCOUNT, { ...PURGE, steps });
     await expect(written).rejects.toMatchObject({ code: 'log/invalid-entry' });
     expect([await purged(test), await left(test)]).toEqual([{ history: false, datasets: 0 }, 0]);
@@ -142,7 +148,7 @@ describe('a large change', () => {
   it('stores a long plan in bounded commits, and forgets it when it never began', async () => {
     const test = await filled();
     const annotation = 'words '.repeat(2000);
-    const steps = () => IDS.map((id): Step => ({ type: 'dataset.updated', payload: { id, annotation } }));
+    const steps = () => IDS.map((id): BulkStep => ({ type: 'dataset.updated', payload: { id, annotation } }));
     const { changes } = changesOn(test, failsAt(2));
     const commit = vi.spyOn(test.store, 'commit');
     await expect(changes.write(ACCOUNT, { name: 'notes', steps })).rejects.toThrow('no more');
@@ -174,7 +180,7 @@ describe('a large change', () => {
     const tag = () =>
       test.log.append(ACCOUNT, () => [{ type: 'dataset.updated', payload: { id: last, tags: ['own'] } }]);
     const retag = { add: ['all'], remove: [] };
-    const steps = () => IDS.map((id): Step => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
+    const steps = () => IDS.map((id): BulkStep => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
     const { changes } = changesOn(test, (append) => append === 3 && tag());
     expect((await changes.write(ACCOUNT, { name: 'tags', steps })).get('dataset', last)?.tags).toEqual(['own', 'all']);
   });
@@ -200,5 +206,5 @@ describe('a large change', () => {
 it('sorting in slices gives the order of a plain sort, also among equals', async () => {
   const items = Array.from({ length: 2345 }, (_, index) => ({ index, key: (index * 7919) % 101 }));
   const byKey = (a: { key: number }, b: { key: number }) => a.key - b.key;
-  expect(await new Slices('sorting').sorted(items, byKey)).toEqual([...items].sort(byKey));
+  expect(await new EventLoopYielder('sorting').sorted(items, byKey)).toEqual([...items].sort(byKey));
 });

@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import {
-  innerCollectionId,
-  levelDrafts,
-  levelFrom,
-  levelOf,
-  type Member,
+  buildElementTree,
+  buildElementTreeDrafts,
+  deriveNestedCollectionId,
+  type ElementWithPath,
+  mapCollectionDatasets,
 } from '../../../../../node/data/collections/collection-drafts.js';
 import type { AccountView, CollectionRecord } from '../../../../../protocol/account/records.js';
 
 const base = { history: '00000000000000b1', hid: 1, createdAt: 1, collectionType: 'list' };
-const dataset = (id: string, ...identifiers: string[]): Member => ({ identifiers, kind: 'dataset', id });
+const dataset = (id: string, ...identifiers: string[]): ElementWithPath => ({ identifiers, kind: 'dataset', id });
 
 describe('what is in a new collection', () => {
   it('is told in parts that fit into entries', () => {
     const members = Array.from({ length: 2500 }, (_, index) => dataset(String(index).padStart(16, '0'), `s${index}`));
-    const parts = levelDrafts('c1', levelFrom(members), base);
+    const parts = buildElementTreeDrafts('c1', buildElementTree(members), base);
     expect(parts.map(({ payload }) => payload.part)).toEqual(parts.map((_, index) => index));
     expect(parts.flatMap(({ payload }) => payload.elements as object[])).toHaveLength(2500);
     for (const { payload } of parts) expect(Buffer.byteLength(JSON.stringify(payload))).toBeLessThan(50 * 1024);
@@ -22,7 +22,7 @@ describe('what is in a new collection', () => {
 
   it('is put together from names: the lists first, and of two with the same names the last', () => {
     const members = [dataset('d1', 'a'), dataset('d2', 's', 'x'), dataset('d3', 'a'), dataset('d4', 's', 'y')];
-    expect(levelFrom([...members, dataset('d5', 's')])).toEqual([
+    expect(buildElementTree([...members, dataset('d5', 's')])).toEqual([
       {
         identifier: 's',
         inner: [
@@ -40,15 +40,15 @@ describe('what is in a new collection', () => {
     const empty = { id: 'e', elements: [] as CollectionRecord['elements'] } as CollectionRecord;
     const all: Record<string, unknown> = { c: outer, e: empty };
     const view = { get: (_: string, id: string) => all[id] } as unknown as AccountView;
-    const level = levelOf(view, outer, () => undefined);
+    const level = mapCollectionDatasets(view, outer, () => undefined);
     expect(level).toEqual([{ identifier: 's', inner: [] }]);
-    const inner = innerCollectionId('c2', 's');
-    expect(levelDrafts('c2', level ?? [], { ...base, collectionType: 'list:list' })).toMatchObject([
+    const inner = deriveNestedCollectionId('c2', 's');
+    expect(buildElementTreeDrafts('c2', level ?? [], { ...base, collectionType: 'list:list' })).toMatchObject([
       { type: 'collection.created', payload: { id: inner, name: 's', collectionType: 'list', parent: 'c2' } },
       { type: 'collection.elements', payload: { id: inner, part: 0, epoch: 0, attempt: 0, elements: [] } },
       { type: 'collection.elements', payload: { id: 'c2', elements: [{ kind: 'collection', id: inner }] } },
     ]);
     all.e = { ...empty, elements: [{ identifier: 'x', kind: 'dataset', id: 'gone' }] };
-    expect(levelOf(view, outer, () => undefined)).toBeUndefined();
+    expect(mapCollectionDatasets(view, outer, () => undefined)).toBeUndefined();
   });
 });

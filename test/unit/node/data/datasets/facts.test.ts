@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { LocalJobActivity } from '../../../../../node/data/datasets/activity.js';
-import { copyDraft } from '../../../../../node/data/datasets/copies.js';
-import { collectionFacts, datasetFacts, type JobActivity } from '../../../../../node/data/datasets/facts.js';
+import { buildDatasetCopyDraft } from '../../../../../node/data/datasets/copies.js';
+import { getCollectionInfo, getDatasetInfo, type JobActivity } from '../../../../../node/data/datasets/item-info.js';
 import type { JobState, LocalJobState } from '../../../../../node/data/datasets/job-state.js';
-import { uuidOf } from '../../../../../node/formats/uuid.js';
+import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
 import { entrySchemas } from '../../../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../../../protocol/account/records.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -87,7 +87,7 @@ function viewOf(...records: (DatasetRecord | JobRecord)[]): AccountView {
 
 it('the state of a dataset is that of its content, else that of its job, else what can be said', () => {
   const stateWith = (job: JobRecord | undefined, local?: LocalJobState) =>
-    datasetFacts(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...quiet, local: () => local }).state;
+    getDatasetInfo(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...quiet, local: () => local }).state;
   expect(stateWith(jobWith(outcome('ok', { out: content })))).toBe('ok');
   expect(stateWith(jobWith(outcome('error', { out: { ...content, state: 'error' } })))).toBe('error');
   expect(stateWith(jobWith(outcome('ok', {})))).toBe('error');
@@ -104,28 +104,28 @@ it('the state of a dataset is that of its content, else that of its job, else wh
 
 it('a type that was left open is the one found, and one that a user set stays', () => {
   const view = viewOf(jobWith(outcome('ok', { out: content })));
-  expect(datasetFacts(view, dataset, quiet).extension).toBe('bed');
-  expect(datasetFacts(view, { ...dataset, extension: 'tabular' }, quiet).extension).toBe('tabular');
+  expect(getDatasetInfo(view, dataset, quiet).extension).toBe('bed');
+  expect(getDatasetInfo(view, { ...dataset, extension: 'tabular' }, quiet).extension).toBe('tabular');
 });
 
 it('what a user changed of the metadata stands over what was found', () => {
   const view = viewOf(jobWith(outcome('ok', { out: content })));
-  const facts = datasetFacts(view, { ...dataset, metadata: { columns: 4 } }, quiet);
+  const facts = getDatasetInfo(view, { ...dataset, metadata: { columns: 4 } }, quiet);
   expect(facts.metadata).toEqual({ columns: 4, data_lines: 1 });
   expect(facts).toMatchObject({ size: 7, info: 'from the content', genomeBuild: '?', updatedAt: 30 });
 });
 
 it('why a job failed is what its outputs say', () => {
   const view = viewOf(jobWith(outcome('error', {}, 'It ended with code 1.')));
-  expect(datasetFacts(view, dataset, quiet).info).toBe('It ended with code 1.');
+  expect(getDatasetInfo(view, dataset, quiet).info).toBe('It ended with code 1.');
 });
 
 it('what a paused job waits for is what its outputs say, unless a user wrote something there', () => {
   const local = { state: 'paused' as const, reason: 'Dataset 3 failed; the job waits for it to be made again' };
   const paused = { ...quiet, local: () => local };
-  expect(datasetFacts(viewOf(jobWith({})), dataset, paused).info).toBe(local.reason);
-  expect(datasetFacts(viewOf(jobWith({})), { ...dataset, info: 'mine' }, paused).info).toBe('mine');
-  expect(datasetFacts(viewOf(jobWith(outcome('ok', { out: content }))), dataset, paused).info).toBe(content.info);
+  expect(getDatasetInfo(viewOf(jobWith({})), dataset, paused).info).toBe(local.reason);
+  expect(getDatasetInfo(viewOf(jobWith({})), { ...dataset, info: 'mine' }, paused).info).toBe('mine');
+  expect(getDatasetInfo(viewOf(jobWith(outcome('ok', { out: content }))), dataset, paused).info).toBe(content.info);
 });
 
 it('a collection is in the state of the element that is worst off', () => {
@@ -142,33 +142,37 @@ it('a collection is in the state of the element that is worst off', () => {
     writtenAt: 2,
     elements: [done.id, dataset.id, '00000000000000ff'].map((id) => ({ identifier: id, kind: 'dataset' as const, id })),
   };
-  const facts = collectionFacts(view, record, quiet);
+  const facts = getCollectionInfo(view, record, quiet);
   expect(facts).toMatchObject({ state: 'new', states: { ok: 1, new: 1 }, extensions: ['auto', 'bed'], updatedAt: 30 });
-  const whole = collectionFacts(view, { ...record, elements: record.elements.slice(0, 1) }, quiet);
+  const whole = getCollectionInfo(view, { ...record, elements: record.elements.slice(0, 1) }, quiet);
   expect(whole.state).toBe('ok');
 });
 
 it('a copy is a valid entry: with the content, or with the job that will decide it', () => {
   const to = { id: '00000000000000d9', history: '00000000000000b2', hid: 8, at: 99, sharesJob: true };
-  const finished = copyDraft(viewOf(jobWith(outcome('ok', { out: content }))), { ...dataset, tags: ['t'] }, to);
+  const finished = buildDatasetCopyDraft(
+    viewOf(jobWith(outcome('ok', { out: content }))),
+    { ...dataset, tags: ['t'] },
+    to,
+  );
   expect(entrySchemas['dataset.created'].parse(finished?.payload)).toMatchObject({
     id: to.id,
     hid: 8,
     copiedFrom: dataset.id,
     content: { size: 7 },
     tags: ['t'],
-    uuid: uuidOf(to.id),
+    uuid: deriveDatasetUuid(to.id),
   });
-  const waiting = copyDraft(viewOf(jobWith({})), dataset, to);
+  const waiting = buildDatasetCopyDraft(viewOf(jobWith({})), dataset, to);
   expect(entrySchemas['dataset.created'].parse(waiting?.payload)).toMatchObject({ job: JOB, output: 'out' });
-  expect(copyDraft(viewOf(jobWith({})), dataset, { ...to, sharesJob: false })).toBeUndefined();
+  expect(buildDatasetCopyDraft(viewOf(jobWith({})), dataset, { ...to, sharesJob: false })).toBeUndefined();
 });
 
 it('two ids have two UUIDs, and one id always the same', () => {
-  const uuid = uuidOf('00000000000000d1');
+  const uuid = deriveDatasetUuid('00000000000000d1');
   expect(uuid).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
-  expect(uuidOf('00000000000000d1')).toBe(uuid);
-  expect(uuidOf('00000000000000d2')).not.toBe(uuid);
+  expect(deriveDatasetUuid('00000000000000d1')).toBe(uuid);
+  expect(deriveDatasetUuid('00000000000000d2')).not.toBe(uuid);
 });
 
 it('what happens to a job on this node is remembered until the job has ended', () => {
@@ -186,14 +190,14 @@ it('what happens to a job on this node is remembered until the job has ended', (
   clock.advance(500);
   tell({ account: 'a', job: JOB, state: 'paused' });
   expect(activity.touchedAt(JOB)).toBe(1500);
-  expect(datasetFacts(viewOf(dataset, jobWith({})), dataset, activity).updatedAt).toBe(1500);
+  expect(getDatasetInfo(viewOf(dataset, jobWith({})), dataset, activity).updatedAt).toBe(1500);
   tell({ account: 'a', job: JOB, state: 'ok' });
   expect(activity.touchedAt(JOB)).toBe(0);
 });
 
 it('what is said of one uploaded file does not stand at another', () => {
   const found = outcome('ok', { out: { ...content, info: '' } }, 'the other file is damaged');
-  const info = (tool: string) => datasetFacts(viewOf(jobWith({ tool, ...found })), dataset, quiet).info;
+  const info = (tool: string) => getDatasetInfo(viewOf(jobWith({ tool, ...found })), dataset, quiet).info;
   expect(info('__DATA_FETCH__')).toBe('');
   expect(info('cat1')).toBe('the other file is damaged');
 });

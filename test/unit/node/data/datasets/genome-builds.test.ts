@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { chromosomesIn, sequenceLengths } from '../../../../../node/data/datasets/genome-builds.js';
+import { parseChromosomeLengths, readFastaSequenceLengths } from '../../../../../node/data/datasets/genome-builds.js';
 
 async function* pieces(text: string, size: number): AsyncIterable<Uint8Array> {
   for (let at = 0; at < text.length; at += size) yield Buffer.from(text.slice(at, at + size));
@@ -7,7 +7,7 @@ async function* pieces(text: string, size: number): AsyncIterable<Uint8Array> {
 
 it('reads names and lengths as people write them, and leaves out the rest', () => {
   const text = 'chr1\t100\r\n chr 2  50 \n\nchr3\nchr4 many\n<b>chr5</b> 5\nchrM 0';
-  expect(chromosomesIn(text)).toEqual([
+  expect(parseChromosomeLengths(text)).toEqual([
     { chrom: 'chr1', len: 100 },
     { chrom: 'chr 2', len: 50 },
     { chrom: 'chrM', len: 0 },
@@ -17,12 +17,12 @@ it('reads names and lengths as people write them, and leaves out the rest', () =
 it('counts the bases of each sequence, wherever the bytes are cut', async () => {
   const text = '>one first\nACGT\nAC\n>two\r\nAC\r\nG\r\n>three\n\n>four\nACGTACGT';
   for (let size = 1; size <= text.length; size += 1) {
-    expect(await sequenceLengths(pieces(text, size)), `in pieces of ${size}`).toEqual([
+    expect(await readFastaSequenceLengths(pieces(text, size)), `in pieces of ${size}`).toEqual([
       { chrom: 'one', len: 6 },
       { chrom: 'two', len: 3 },
       { chrom: 'three', len: 0 },
       { chrom: 'four', len: 8 },
     ]);
   }
-  expect(await sequenceLengths(pieces('no sequences\nhere\n', 5))).toEqual([]);
+  expect(await readFastaSequenceLengths(pieces('no sequences\nhere\n', 5))).toEqual([]);
 });

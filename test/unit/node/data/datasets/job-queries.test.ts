@@ -1,16 +1,17 @@
 import { expect, it } from 'vitest';
 import { selectJobs } from '../../../../../node/data/datasets/job-queries.js';
-import { type EntryType, patchesOf } from '../../../../../protocol/account/entries.js';
+import { type EntryType, entryToPatches } from '../../../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
-import { hybridTime } from '../../../../../protocol/log/hybrid-clock.js';
-import { FoldedView } from '../../../../../protocol/log/view.js';
+import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
+import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
 
 const [FIRST, SECOND, HISTORY] = ['00000000000000a1', '00000000000000a2', '00000000000000b1'];
 
 it('orders jobs by their last change also where all of them came at once', () => {
-  const view = new FoldedView('00000000000000c1');
+  const view = new MaterialisedAccountView('00000000000000c1');
   const write = (type: EntryType, ms: number, payload: JsonObject) => {
-    for (const patch of patchesOf(type, payload)) view.apply(patch, `${hybridTime(ms, 0)}1111111111111111`, 1000);
+    for (const patch of entryToPatches(type, payload))
+      view.apply(patch, `${formatHybridTime(ms, 0)}1111111111111111`, 1000);
   };
   const submit = (id: string, ms: number) =>
     write('job.submitted', ms, {

@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { LinkedFiles, stampOf } from '../../../../../node/data/file-sources/linked-files.js';
+import { getSizeAndMtime, LinkedFiles } from '../../../../../node/data/file-sources/linked-files.js';
 
 let base: string;
 let folder: string;
@@ -19,7 +19,7 @@ afterEach(() => rmSync(base, { recursive: true, force: true }));
 async function world() {
   const sources = [{ id: 'a', label: 'A', doc: '', folder }];
   const links = new LinkedFiles({ node: 'here', sources });
-  const { size, changedAt } = stampOf(await stat(join(folder, 'run.txt')));
+  const { size, changedAt } = getSizeAndMtime(await stat(join(folder, 'run.txt')));
   const linked = { node: 'here', nodeName: 'Uppsala', uri: 'gxfiles://a/run.txt', size, changedAt };
   return { links, linked };
 }

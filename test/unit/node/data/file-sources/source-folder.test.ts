@@ -2,8 +2,12 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { sourcePlace } from '../../../../../node/data/file-sources/file-sources.js';
-import { listFolder, readFromFolder, refuseOwnData } from '../../../../../node/data/file-sources/source-folder.js';
+import { parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
+import {
+  listFolder,
+  readFromFolder,
+  rejectDataFolderOverlap,
+} from '../../../../../node/data/file-sources/source-folder.js';
 
 let base: string;
 let folder: string;
@@ -15,7 +19,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(base, { recursive: true, force: true }));
 
-const at = (path: string) => sourcePlace([{ id: 'a', label: 'A', doc: '', folder }], `gxfiles://a/${path}`);
+const at = (path: string) => parseFileSourceUri([{ id: 'a', label: 'A', doc: '', folder }], `gxfiles://a/${path}`);
 
 async function read(path: string, { bytesMax = 1000, onSize = async () => {} } = {}): Promise<string> {
   const chunks: Buffer[] = [];
@@ -56,7 +60,9 @@ it('looks at a bounded number of names, and a link to a folder around it ends no
 it('no source may show what the node keeps for its users', async () => {
   const source = (path: string) => [{ id: 'a', label: 'A', doc: '', folder: path }];
   for (const path of [base, folder, join(folder, 'blobs')]) {
-    await expect(refuseOwnData(source(path), folder)).rejects.toMatchObject({ code: 'file-sources/own-data' });
+    await expect(rejectDataFolderOverlap(source(path), folder)).rejects.toMatchObject({
+      code: 'file-sources/own-data',
+    });
   }
-  await refuseOwnData(source(join(base, 'shared too')), folder);
+  await rejectDataFolderOverlap(source(join(base, 'shared too')), folder);
 });

@@ -4,9 +4,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { fileSources, sourcePlace } from '../../../../../node/data/file-sources/file-sources.js';
-import { encoded, signedHeaders } from '../../../../../node/data/file-sources/signature.js';
-import { listSource, readSource } from '../../../../../node/data/file-sources/sources.js';
+import { fileSourcesSchema, parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
+import { encodeS3UriComponent, signS3Request } from '../../../../../node/data/file-sources/signature.js';
+import { listFileSource, readFromFileSource } from '../../../../../node/data/file-sources/sources.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { escapeHtml } from '../../../../../protocol/runtime/text/text.js';
 
@@ -24,7 +24,7 @@ let store: Server;
 /** A store of one bucket that answers two names at a time, and only who signs as it does itself. */
 function answer(url: URL, headers: NodeJS.Dict<string | string[]>): { status: number; body: string } {
   const time = String(headers['x-amz-date']).replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, '$1-$2-$3:$4:');
-  if (headers.authorization !== signedHeaders(url, KEY, 'us-east-1', new Date(time)).authorization) {
+  if (headers.authorization !== signS3Request(url, KEY, 'us-east-1', new Date(time)).authorization) {
     return { status: 403, body: '' };
   }
   const { searchParams: asked, pathname } = url;
@@ -40,7 +40,7 @@ function answer(url: URL, headers: NodeJS.Dict<string | string[]>): { status: nu
   ];
   const from = Number(asked.get('continuation-token') ?? 0);
   const items = shown.slice(from, from + 2).map((name) => {
-    const text = escapeHtml(encoded(name).replaceAll('%2F', '/').replaceAll('%20', '+'));
+    const text = escapeHtml(encodeS3UriComponent(name).replaceAll('%2F', '/').replaceAll('%20', '+'));
     return name.endsWith('/')
       ? `<CommonPrefixes><Prefix>${text}</Prefix></CommonPrefixes>`
       : `<Contents><Key>${text}</Key><LastModified>2026-05-01T10:00:00.000Z</LastModified><Size>3</Size></Contents>`;
@@ -70,18 +70,18 @@ afterAll(async () => {
 function at(path: string, keyFile = 'right') {
   const bucket = `http://127.0.0.1:${(store.address() as AddressInfo).port}/bucket`;
   const source = { id: 'lab', label: 'Lab', bucket, prefix: 'lab/', keyFile: join(folder, keyFile) };
-  return sourcePlace(fileSources.parse([source]), `gxfiles://lab/${path}`);
+  return parseFileSourceUri(fileSourcesSchema.parse([source]), `gxfiles://lab/${path}`);
 }
 
 const list = async (path: string, more: { recursive?: boolean; query?: string; keyFile?: string } = {}) => {
   const { recursive = false, query, keyFile } = more;
   const options = { recursive, query, offset: 0, limit: 100 };
-  return (await listSource({ clock: systemClock }, at(path, keyFile), options)).entries.map((entry) => entry.path);
+  return (await listFileSource({ clock: systemClock }, at(path, keyFile), options)).entries.map((entry) => entry.path);
 };
 
 it('signs as the documentation of S3 does in its examples', () => {
   const url = new URL('https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J');
-  const { authorization } = signedHeaders(url, KEY, 'us-east-1', new Date('2013-05-24T00:00:00Z'));
+  const { authorization } = signS3Request(url, KEY, 'us-east-1', new Date('2013-05-24T00:00:00Z'));
   expect(authorization).toContain('Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7');
 });
 
@@ -97,6 +97,7 @@ it('shows what stands before a slash as folders, and nothing outside the prefix'
 it('reads a file by its name, whatever letters are in it', async () => {
   const options = { bytesMax: 100, signal: new AbortController().signal };
   const chunks: Buffer[] = [];
-  for await (const chunk of readSource({ clock: systemClock }, at('May 2026/a+b (1).txt'), options)) chunks.push(chunk);
+  for await (const chunk of readFromFileSource({ clock: systemClock }, at('May 2026/a+b (1).txt'), options))
+    chunks.push(chunk);
   expect(Buffer.concat(chunks).toString()).toBe('one');
 });

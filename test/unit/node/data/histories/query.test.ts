@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
+  applyOffsetAndLimit,
   compileFilters,
   compileOrder,
-  type Fields,
-  like,
-  page,
+  matchesLikePattern,
   parseTime,
+  type QueryFields,
 } from '../../../../../node/data/histories/query.js';
 
 interface Thing {
@@ -17,7 +17,7 @@ interface Thing {
   tags: string[];
 }
 
-const FIELDS: Fields<Thing> = {
+const FIELDS: QueryFields<Thing> = {
   name: { kind: 'text', of: (thing) => thing.name, order: 'asc' },
   n: { kind: 'number', of: (thing) => thing.n, order: 'dsc' },
   at: { kind: 'time', of: (thing) => thing.at, slackMs: 1000 },
@@ -84,7 +84,7 @@ it('a % in a pattern stands for anything, as the regular expression says', () =>
         .split('%')
         .map((part) => part.replaceAll('.', '\\.'))
         .join('.*');
-      expect(like(one, wanted)).toBe(new RegExp(`^${expression}$`).test(one));
+      expect(matchesLikePattern(one, wanted)).toBe(new RegExp(`^${expression}$`).test(one));
     }),
   );
 });
@@ -105,7 +105,7 @@ it('pages put together are the list', () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer({ min: 1, max: 5 }), (list, size) => {
       const pages: number[] = [];
-      for (let offset = 0; offset < list.length; offset += size) pages.push(...page(list, offset, size));
+      for (let offset = 0; offset < list.length; offset += size) pages.push(...applyOffsetAndLimit(list, offset, size));
       expect(pages).toEqual(list);
     }),
   );

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { wrongInState } from '../../../../../node/data/landings/tool-state.js';
+import { findToolStateProblem } from '../../../../../node/data/landings/tool-state.js';
 import type { ToolParameter } from '../../../../../node/toolbox/tool.js';
 
 const parameter = (name: string, type: string, more: object = {}): ToolParameter =>
@@ -11,8 +11,8 @@ it('takes a value that fits one of several cases while none is chosen, and refus
     { value: 'named', inputs: [parameter('limit', 'text')] },
   ];
   const form = [parameter('how', 'conditional', { test: parameter('which', 'select'), cases })];
-  expect(wrongInState(form, { how: { limit: 'all' } })).toBeUndefined();
-  expect(wrongInState(form, { how: { which: 'few', limit: 'all' } })).toMatchObject({ parameter: 'how|limit' });
-  expect(wrongInState(form, { how: { limit: {} } })).toMatchObject({ parameter: 'how|limit' });
-  expect(wrongInState(form, { how: { most: 1 } })).toMatchObject({ parameter: 'how|most' });
+  expect(findToolStateProblem(form, { how: { limit: 'all' } })).toBeUndefined();
+  expect(findToolStateProblem(form, { how: { which: 'few', limit: 'all' } })).toMatchObject({ parameter: 'how|limit' });
+  expect(findToolStateProblem(form, { how: { limit: {} } })).toMatchObject({ parameter: 'how|limit' });
+  expect(findToolStateProblem(form, { how: { most: 1 } })).toMatchObject({ parameter: 'how|most' });
 });

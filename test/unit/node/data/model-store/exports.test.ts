@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { exportName, type Wanted, wantedBy } from '../../../../../node/data/model-store/exports.js';
+import { decodeExportId, type ExportRequest, encodeExportId } from '../../../../../node/data/model-store/exports.js';
 
 const ID = '0ae4091292800040';
 const BOOLEANS = [true, false];
 
 it('the name of an export says what was asked for, so any node can make it', () => {
-  const wishes: Wanted[] = [{ of: 'collection', collection: ID }];
+  const wishes: ExportRequest[] = [{ of: 'collection', collection: ID }];
   for (const format of ['tar.gz', 'tar', 'zip'] as const) {
     for (const includeFiles of BOOLEANS) {
       for (const includeDeleted of BOOLEANS) {
@@ -19,13 +19,13 @@ it('the name of an export says what was asked for, so any node can make it', () 
   }
   const plain = { includeFiles: false, includeDeleted: false, includeHidden: false };
   wishes.push({ of: 'invocation', invocation: ID, format: 'bco.json', ...plain });
-  const names = wishes.map(exportName);
+  const names = wishes.map(encodeExportId);
   expect(new Set(names).size).toBe(wishes.length);
-  expect(names.map(wantedBy)).toEqual(wishes);
+  expect(names.map(decodeExportId)).toEqual(wishes);
 });
 
 it('other names are none', () => {
-  const good = exportName({ of: 'collection', collection: ID });
+  const good = encodeExportId({ of: 'collection', collection: ID });
   const wrong = [
     '',
     'x',
@@ -36,5 +36,5 @@ it('other names are none', () => {
     good.replace('-8000-', '-8001-'),
   ];
   for (const name of wrong)
-    expect(() => wantedBy(name), name).toThrow(expect.objectContaining({ code: 'histories/no-export' }));
+    expect(() => decodeExportId(name), name).toThrow(expect.objectContaining({ code: 'histories/no-export' }));
 });

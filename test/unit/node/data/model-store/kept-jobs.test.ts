@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { keptJobs } from '../../../../../node/data/model-store/kept-jobs.js';
-import { UNAVAILABLE } from '../../../../../node/data/provenance/job-references.js';
-import { checkDraft } from '../../../../../protocol/log/draft-check.js';
+import { buildImportedJobs } from '../../../../../node/data/model-store/imported-jobs.js';
+import { UNAVAILABLE_INPUT_REF } from '../../../../../node/data/provenance/job-references.js';
+import { validateDraftEntry } from '../../../../../protocol/log/draft-check.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js';
 
 const [HISTORY, READS, TABLE] = ['00000000000000b1', '00000000000000d1', '00000000000000d2'];
@@ -21,7 +21,7 @@ function kept(change: object) {
     ids: { datasets: ids, collections: new Map() },
     timeOf: () => 3,
   };
-  return keptJobs([{ tool_id: 'cut', tool_version: '1', state: 'ok', ...change }], into);
+  return buildImportedJobs([{ tool_id: 'cut', tool_version: '1', state: 'ok', ...change }], into);
 }
 
 it('names its datasets by their new ids, and leaves out those that did not come along', () => {
@@ -35,7 +35,7 @@ it('names its datasets by their new ids, and leaves out those that did not come 
     output_dataset_mapping: { out: ['old table'] },
   });
   expect(drafts[0]?.payload).toMatchObject({
-    params: { input: { src: 'hda', id: READS }, other: [UNAVAILABLE], columns: 'c1' },
+    params: { input: { src: 'hda', id: READS }, other: [UNAVAILABLE_INPUT_REF], columns: 'c1' },
     inputs: { input: [{ kind: 'dataset', id: READS }], other: [] },
     outputs: { out: TABLE },
   });
@@ -56,7 +56,7 @@ it('fits into entries of the log, however much the archive says', () => {
     ...{ input_dataset_mapping: many, output_dataset_mapping: { out: ['old table'] } },
   });
   for (const draft of drafts) {
-    checkDraft(draft);
+    validateDraftEntry(draft);
     expect(JSON.stringify(draft.payload).length).toBeLessThan(ENTRY_PAYLOAD_BYTES_MAX);
   }
   expect(drafts[0]?.payload).toMatchObject({ outputs: { out: TABLE } });

@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { DeclaredUploads } from '../../../../../node/data/uploads/declared-uploads.js';
+import { UploadReservations } from '../../../../../node/data/uploads/upload-reservations.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 describe('declared uploads', () => {
   let clock: ManualClock;
-  let declared: DeclaredUploads;
+  let declared: UploadReservations;
 
   beforeEach(() => {
     clock = new ManualClock();
-    declared = new DeclaredUploads({ clock }, { perAccountMax: 3, bytesPerAccountMax: 1000, uploadsMax: 5 });
+    declared = new UploadReservations({ clock }, { perAccountMax: 3, bytesPerAccountMax: 1000, uploadsMax: 5 });
   });
 
   it('are bounded in number for one account, and in all, and free again when they are used or removed', () => {

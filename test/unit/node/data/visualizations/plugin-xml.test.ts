@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readPlugin, shows } from '../../../../../node/data/visualizations/plugin-xml.js';
+import { canPluginShowDatatype, parsePluginXml } from '../../../../../node/data/visualizations/plugin-xml.js';
 
 const XML = `<?xml version="1.0"?>
 <!DOCTYPE visualization SYSTEM "../../visualization.dtd">
@@ -25,7 +25,7 @@ const XML = `<?xml version="1.0"?>
 
 describe('the XML of a visualisation', () => {
   it('says what it is called, what it shows, and passes its forms on as JSON', () => {
-    expect(readPlugin('lines', XML, 'lines.xml')).toEqual({
+    expect(parsePluginXml('lines', XML, 'lines.xml')).toEqual({
       name: 'lines',
       title: 'Lines & Bars',
       description: 'Draws.',
@@ -66,21 +66,21 @@ describe('the XML of a visualisation', () => {
   });
 
   it('offers it for the very datatypes that it names', () => {
-    const plugin = readPlugin('lines', XML, 'lines.xml');
-    expect(plugin && ['tabular', 'csv', 'bed', 'tabular.gz'].map((extension) => shows(plugin, extension))).toEqual([
+    const plugin = parsePluginXml('lines', XML, 'lines.xml');
+    expect(
+      plugin && ['tabular', 'csv', 'bed', 'tabular.gz'].map((extension) => canPluginShowDatatype(plugin, extension)),
+    ).toEqual([true, true, false, false]);
+  });
+
+  it('does not offer it for what it names in vain', () => {
+    const plugin = parsePluginXml('lines', XML, 'lines.xml', ['csv']);
+    expect(plugin && ['tabular', 'csv'].map((extension) => canPluginShowDatatype(plugin, extension))).toEqual([
       true,
-      true,
-      false,
       false,
     ]);
   });
 
-  it('does not offer it for what it names in vain', () => {
-    const plugin = readPlugin('lines', XML, 'lines.xml', ['csv']);
-    expect(plugin && ['tabular', 'csv'].map((extension) => shows(plugin, extension))).toEqual([true, false]);
-  });
-
   it('leaves out one that is switched off', () => {
-    expect(readPlugin('lines', XML.replace('embeddable', 'disabled'), 'lines.xml')).toBeUndefined();
+    expect(parsePluginXml('lines', XML.replace('embeddable', 'disabled'), 'lines.xml')).toBeUndefined();
   });
 });

@@ -1,14 +1,14 @@
 /** Which genome the genome browser begins with. */
 import { describe, expect, it } from 'vitest';
-import type { DatasetFacts } from '../../../../../node/data/datasets/facts.js';
+import type { DatasetInfo } from '../../../../../node/data/datasets/item-info.js';
 import {
-  closedSettings,
+  buildInitialPluginConfig,
   type GenomeSource,
-  needsNobody,
-  startOf,
-} from '../../../../../node/data/visualizations/start.js';
+  removeRemoteGenomeOption,
+  usesHistoryGenome,
+} from '../../../../../node/data/visualizations/initial-config.js';
 
-const facts = (id: string, extension: string, more: Partial<DatasetFacts> = {}): DatasetFacts =>
+const facts = (id: string, extension: string, more: Partial<DatasetInfo> = {}): DatasetInfo =>
   ({
     kind: 'dataset',
     id,
@@ -22,7 +22,7 @@ const facts = (id: string, extension: string, more: Partial<DatasetFacts> = {}):
     purged: false,
     record: { name: `${id}.${extension}`, history: 'h' },
     ...more,
-  }) as DatasetFacts;
+  }) as DatasetInfo;
 
 const madeFrom = (inputs: Record<string, string[]>) =>
   ({
@@ -31,20 +31,24 @@ const madeFrom = (inputs: Record<string, string[]>) =>
         Object.entries(inputs).map(([name, ids]) => [name, ids.map((id) => ({ kind: 'dataset', id }))]),
       ),
     },
-  }) as unknown as Partial<DatasetFacts>;
+  }) as unknown as Partial<DatasetInfo>;
 
 const sequence = (id: string, first: string) =>
-  facts(id, 'fasta', { content: { peek: `>${first} something\nACGT\n` } } as unknown as Partial<DatasetFacts>);
+  facts(id, 'fasta', { content: { peek: `>${first} something\nACGT\n` } } as unknown as Partial<DatasetInfo>);
 
-const source = (all: DatasetFacts[]): GenomeSource => ({
+const source = (all: DatasetInfo[]): GenomeSource => ({
   find: (id) => all.find((one) => one.id === id),
   sequences: () => all.filter(({ extension }) => extension === 'fasta'),
 });
 const noTables = { table: () => undefined };
-const genomeOf = (one: DatasetFacts, all: DatasetFacts[], tables: Parameters<typeof startOf>[3] = noTables) => {
-  const config = startOf('igv', one, source(all), tables);
+const genomeOf = (
+  one: DatasetInfo,
+  all: DatasetInfo[],
+  tables: Parameters<typeof buildInitialPluginConfig>[3] = noTables,
+) => {
+  const config = buildInitialPluginConfig('igv', one, source(all), tables);
   const { settings } = config as { settings?: { source: { genome: { id: string } } } };
-  expect(needsNobody('igv', config)).toBe(settings !== undefined);
+  expect(usesHistoryGenome('igv', config)).toBe(settings !== undefined);
   return settings?.source.genome.id;
 };
 
@@ -63,7 +67,7 @@ describe('the genome of a dataset that is looked at', () => {
   it('is the one of the history that the data speaks of, when it was uploaded', () => {
     const all = [sequence('a', 'chr1'), sequence('b', 'lambda')];
     expect(genomeOf(facts('bam', 'bam', { metadata: { reference_names: ['lambda'] } }), all)).toBe('b');
-    const bed = facts('bed', 'bed', { content: { peek: 'chr1\t1\t5\n' } } as unknown as Partial<DatasetFacts>);
+    const bed = facts('bed', 'bed', { content: { peek: 'chr1\t1\t5\n' } } as unknown as Partial<DatasetInfo>);
     expect(genomeOf(bed, all)).toBe('a');
     expect(genomeOf(facts('vcf', 'vcf'), all)).toBeUndefined();
   });
@@ -94,7 +98,7 @@ describe('the genome of a dataset that is looked at', () => {
         { value: 'igv', inputs: [] },
       ],
     };
-    expect(closedSettings([{ name: 'locus', value: 'all' }, form])).toEqual([
+    expect(removeRemoteGenomeOption([{ name: 'locus', value: 'all' }, form])).toEqual([
       { name: 'locus', value: 'all' },
       {
         ...form,
@@ -108,9 +112,9 @@ describe('the genome of a dataset that is looked at', () => {
 describe('a network', () => {
   it('gets a layout where its file says nothing of places, and keeps its own otherwise', () => {
     const network = (peek: string) =>
-      startOf(
+      buildInitialPluginConfig(
         'cytoscape',
-        facts('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<DatasetFacts>),
+        facts('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<DatasetInfo>),
         source([]),
         noTables,
       );

@@ -1,8 +1,8 @@
 /** Sample sheets as people and spreadsheet programs save them. */
 import { expect, it } from 'vitest';
 import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
-import { parsedFetchWorkbook } from '../../../../../node/data/workbooks/fetch-workbook.js';
-import { parsedSampleSheet } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
+import { parseUploadWorkbook } from '../../../../../node/data/workbooks/fetch-workbook.js';
+import { parseSampleSheetWorkbook } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
 import { readSpreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
 
 const COLUMNS: SheetColumn[] = [
@@ -11,7 +11,7 @@ const COLUMNS: SheetColumn[] = [
 ];
 const TITLES = 'Element identifier,batch,dose';
 const read = (text: string) => readSpreadsheet(Buffer.from(text).toString('base64'));
-const parse = async (text: string) => parsedSampleSheet(await read(text), 'sample_sheet', COLUMNS, true);
+const parse = async (text: string) => parseSampleSheetWorkbook(await read(text), 'sample_sheet', COLUMNS, true);
 
 it.each([
   ['reordered and respelled titles', 'Dose (mg), BATCH ,element_identifier\n2.5,1,a\n3,2,b', ''],
@@ -45,7 +45,7 @@ it.each([
 
 it('reads an upload workbook below a heading and past an empty row', async () => {
   const sheet = await read('Files\nName,URL\na,https://a.org/1\n\nb,https://a.org/2');
-  expect(parsedFetchWorkbook(sheet, undefined).rows.map(({ name }) => name)).toEqual(['a', 'b']);
+  expect(parseUploadWorkbook(sheet, undefined).rows.map(({ name }) => name)).toEqual(['a', 'b']);
 });
 
 it('tells columns apart by their remarks, and mates by R1 and R2', async () => {
@@ -55,7 +55,7 @@ it('tells columns apart by their remarks, and mates by R1 and R2', async () => {
   const sheet = await read(
     'R2 URL,R1 URL,Sample,weight [after],weight [before]\nhttps://a.org/2,https://a.org/1,a,9,5',
   );
-  expect(parsedSampleSheet(sheet, 'sample_sheet:paired', columns, false).rows).toMatchObject([
+  expect(parseSampleSheetWorkbook(sheet, 'sample_sheet:paired', columns, false).rows).toMatchObject([
     { url: 'https://a.org/1', url_1: 'https://a.org/2', 'weight (before)': 5, 'weight (after)': 9 },
   ]);
 });

@@ -1,26 +1,27 @@
 import { expect, it } from 'vitest';
 import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
-import { targetOf } from '../../../../../node/data/workbooks/column-titles.js';
+import { inferColumnTypeFromTitle } from '../../../../../node/data/workbooks/column-titles.js';
 import {
+  buildUploadWorkbookTemplate,
   type FetchCollectionType,
-  fetchTemplate,
-  parsedFetchWorkbook,
+  parseUploadWorkbook,
 } from '../../../../../node/data/workbooks/fetch-workbook.js';
 import {
-  elementsTemplate,
-  parsedElements,
-  parsedSampleSheet,
-  sampleSheetTemplate,
+  buildCollectionSheetTemplate,
+  buildSampleSheetTemplate,
+  parseCollectionSheet,
+  parseSampleSheetWorkbook,
 } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
 import { readSpreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
-import { type Template, writeTemplate } from '../../../../../node/data/workbooks/template.js';
-import type { Cell } from '../../../../../node/data/workbooks/xlsx-reader.js';
+import { type WorkbookTemplate, writeWorkbookTemplate } from '../../../../../node/data/workbooks/template.js';
+import type { SpreadsheetCell } from '../../../../../node/data/workbooks/xlsx-reader.js';
 import { zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
 import { textsInZip } from '../../../../support/zip.js';
 
 const read = (bytes: Buffer | string) => readSpreadsheet(Buffer.from(bytes).toString('base64'));
-const filled = async (template: Template, rows: Cell[][]) => read(await writeTemplate({ ...template, rows }));
-const sheetOf = (...rows: Cell[][]): Spreadsheet => ({ contentType: 'text/csv', delimiter: ',', rows });
+const filled = async (template: WorkbookTemplate, rows: SpreadsheetCell[][]) =>
+  read(await writeWorkbookTemplate({ ...template, rows }));
+const sheetOf = (...rows: SpreadsheetCell[][]): Spreadsheet => ({ contentType: 'text/csv', delimiter: ',', rows });
 
 const COLUMNS: SheetColumn[] = [
   { name: 'dose', type: 'int', optional: false },
@@ -49,8 +50,10 @@ function workbook(rows: string, more: [string, string][] = []): Buffer {
 }
 
 it('a template is a workbook with titles, rules for its cells and what is wanted', async () => {
-  const template = sampleSheetTemplate('Doses: [1]', 'sample_sheet:paired', COLUMNS, [['https://a.org/1', '=1+1']]);
-  const bytes = await writeTemplate(template);
+  const template = buildSampleSheetTemplate('Doses: [1]', 'sample_sheet:paired', COLUMNS, [
+    ['https://a.org/1', '=1+1'],
+  ]);
+  const bytes = await writeWorkbookTemplate(template);
   const parts = await textsInZip(bytes);
   const sheet = parts['xl/worksheets/sheet1.xml'] ?? '';
   expect(parts['xl/workbook.xml']).toContain('name="Doses   1"');
@@ -67,10 +70,10 @@ it('a template is a workbook with titles, rules for its cells and what is wanted
 });
 
 it('a filled sample sheet says its files, its values by their types, and what else is known of the data', async () => {
-  const template = sampleSheetTemplate('S', 'sample_sheet', COLUMNS, []);
+  const template = buildSampleSheetTemplate('S', 'sample_sheet', COLUMNS, []);
   const more = { ...template, columns: [...template.columns, { title: 'Genome', help: '' }] };
   const sheet = await filled(more, [['https://a.org/1', 's1', 5, true, 7, null, 'hg38']]);
-  const { rows, extra_columns: extra } = parsedSampleSheet(sheet, 'sample_sheet', COLUMNS);
+  const { rows, extra_columns: extra } = parseSampleSheetWorkbook(sheet, 'sample_sheet', COLUMNS);
   const common = { url: 'https://a.org/1', list_identifiers: 's1', dose: 5, treated: true, control: null };
   expect(rows).toEqual([{ ...common, sample: '7', dbkey: 'hg38' }]);
   expect(extra).toEqual([{ type: 'dbkey', type_index: 0, title: 'Genome' }]);
@@ -86,24 +89,24 @@ it('a filled sample sheet says its files, its values by their types, and what el
     ];
     const text = await read(lines.map((line) => line.join(sign)).join('\r\n'));
     expect(text.contentType).toBe(type);
-    const parsed = parsedSampleSheet(text, 'sample_sheet', COLUMNS);
+    const parsed = parseSampleSheetWorkbook(text, 'sample_sheet', COLUMNS);
     expect(parsed.rows).toEqual([{ ...common, sample: '007', dbkey: 'hg38' }]);
     expect(parsed.parse_log).toMatchObject([{ content_type: type }, { dialect: { delimiter: sign } }, {}]);
   }
 });
 
 it('a sheet for what is in a collection is about its elements only, about each once', async () => {
-  const sheet = await filled(elementsTemplate('S', ['a', 'b'], COLUMNS), [['b', 1, false, 'b & c', 'a']]);
+  const sheet = await filled(buildCollectionSheetTemplate('S', ['a', 'b'], COLUMNS), [['b', 1, false, 'b & c', 'a']]);
   const names = new Set(['a', 'b']);
-  const { rows, identifiers } = parsedElements(sheet, names, COLUMNS);
+  const { rows, identifiers } = parseCollectionSheet(sheet, names, COLUMNS);
   expect(rows).toEqual([{ list_identifiers: 'b', dose: 1, treated: false, sample: 'b & c', control: 'a' }]);
   expect(identifiers).toEqual(['b']);
-  expect(parsedSampleSheet(sheet, 'sample_sheet', COLUMNS, true).rows).toEqual(rows);
-  expect(() => parsedElements(sheetOf(['Element'], ['c']), names, [])).toThrow(/line 2 is about "c"/);
-  expect(() => parsedElements(sheetOf(['Element'], ['a'], ['a']), names, [])).toThrow(/line 3 is about "a"/);
+  expect(parseSampleSheetWorkbook(sheet, 'sample_sheet', COLUMNS, true).rows).toEqual(rows);
+  expect(() => parseCollectionSheet(sheetOf(['Element'], ['c']), names, [])).toThrow(/line 2 is about "c"/);
+  expect(() => parseCollectionSheet(sheetOf(['Element'], ['a'], ['a']), names, [])).toThrow(/line 3 is about "a"/);
 });
 
-it.each<[FetchCollectionType, Cell[]]>([
+it.each<[FetchCollectionType, SpreadsheetCell[]]>([
   ['list', ['https://a.org/s1.fastq.gz', null]],
   ['list:list', ['https://a.org/s1.fastq.gz', 'outer', 'inner']],
   ['list:paired', ['https://a.org/s1_1.fastq', 'https://a.org/s1_2.fastq', null]],
@@ -111,7 +114,7 @@ it.each<[FetchCollectionType, Cell[]]>([
   ['list:paired_or_unpaired', ['https://a.org/s1_1.fastq', null, 's1']],
 ])('a filled template for a %s says that it is one', async (type, row) => {
   const fill = { fill_inner_list_identifiers: true, deduplication_pattern: '_{#}', deduplication_index_from: 1 };
-  const parsed = parsedFetchWorkbook(await filled(fetchTemplate('collection', type), [row, row]), fill);
+  const parsed = parseUploadWorkbook(await filled(buildUploadWorkbookTemplate('collection', type), [row, row]), fill);
   expect(parsed).toMatchObject({ workbook_type: 'collection', collection_type: type });
   expect(parsed.rows).toHaveLength(type.endsWith(':paired') ? 4 : 2);
   // The client refuses a row that lacks one of the columns.
@@ -128,12 +131,12 @@ it.each<[FetchCollectionType, Cell[]]>([
 
 it('a table of addresses without lists is one of datasets; without addresses, or with three, it is refused', () => {
   const row = ['https://a.org/1', 'x', 'mine', 'abc'];
-  const parsed = parsedFetchWorkbook(sheetOf(['URL', 'Name', 'remarks of mine', 'MD5 Sum'], row), undefined);
+  const parsed = parseUploadWorkbook(sheetOf(['URL', 'Name', 'remarks of mine', 'MD5 Sum'], row), undefined);
   expect(parsed.workbook_type).toBe('datasets');
   expect(parsed.rows).toEqual([{ url: 'https://a.org/1', name: 'x', hash_md5: 'abc' }]);
-  expect(() => parsedFetchWorkbook(sheetOf(['Name'], ['x']), undefined)).toThrow(/no column titled URI or URL/);
-  expect(() => parsedFetchWorkbook(sheetOf(['URI 1', 'URI 2', 'URI 3']), undefined)).toThrow(/more than two/);
-  expect(() => parsedFetchWorkbook(sheetOf(['URI 1', 'URI 2']), undefined)).toThrow(/describe a paired/);
+  expect(() => parseUploadWorkbook(sheetOf(['Name'], ['x']), undefined)).toThrow(/no column titled URI or URL/);
+  expect(() => parseUploadWorkbook(sheetOf(['URI 1', 'URI 2', 'URI 3']), undefined)).toThrow(/more than two/);
+  expect(() => parseUploadWorkbook(sheetOf(['URI 1', 'URI 2']), undefined)).toThrow(/describe a paired/);
 });
 
 it('titles are understood however they are written', () => {
@@ -143,7 +146,7 @@ it('titles are understood however they are written', () => {
     'Genome Build': 'dbkey',
     Dose: undefined,
   };
-  for (const [title, target] of Object.entries(titles)) expect(targetOf(title)).toBe(target);
+  for (const [title, target] of Object.entries(titles)) expect(inferColumnTypeFromTitle(title)).toBe(target);
 });
 
 it('workbooks of other programs are read: pieces of text, dates, gaps, and one cell far outside', async () => {

@@ -1,13 +1,13 @@
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { entriesInTar, tarLength, tarOf } from '../../../../../node/formats/archives/tar.js';
+import { computeTarLength, readTarEntries, streamTarArchive } from '../../../../../node/formats/archives/tar.js';
 import { readTar } from '../../../../../node/remote/assets/tar.js';
 import { tar } from '../../../../support/tar.js';
 
 async function read(bytes: Buffer): Promise<string[]> {
   const found: string[] = [];
-  for await (const { path, content } of entriesInTar(Readable.from(bytes)))
+  for await (const { path, content } of readTarEntries(Readable.from(bytes)))
     found.push(`${path}:${await text(content)}`);
   return found;
 }
@@ -58,13 +58,13 @@ describe('reading a tar archive', () => {
   it('tells a file from a folder by the full name, not the shortened one', async () => {
     const kinds = [];
     const bytes = tar([pax('12 path=a/b\n'), { path: 'a/' }, { path: 'c/' }]);
-    for await (const { kind } of entriesInTar(Readable.from(bytes))) kinds.push(kind);
+    for await (const { kind } of readTarEntries(Readable.from(bytes))) kinds.push(kind);
     expect(kinds).toEqual(['file', 'folder']);
   });
 
   it('closes the source when the consumer stops', async () => {
     const source = Readable.from([tar([file, file]), Buffer.alloc(512)]);
-    for await (const _ of entriesInTar(source)) break;
+    for await (const _ of readTarEntries(source)) break;
     expect(source.destroyed).toBe(true);
   });
 });
@@ -82,24 +82,26 @@ describe('writing a tar archive', () => {
         events.push('closed');
       }
     }
-    for await (const chunk of tarOf([{ path: 'a', size: 100, open }])) if (chunk.length === 1) break;
+    for await (const chunk of streamTarArchive([{ path: 'a', size: 100, open }])) if (chunk.length === 1) break;
     expect(events).toEqual(['read', 'closed']);
   });
 
   it.each([2, 4])('fails if a member of 3 bytes is declared with %i', async (size) => {
     const open = () => Readable.from(Buffer.from('one'));
-    await expect(buffer(tarOf([{ path: 'a', size, open }]))).rejects.toThrow('not as long');
+    await expect(buffer(streamTarArchive([{ path: 'a', size, open }]))).rejects.toThrow('not as long');
   });
 
   it('knows its length in advance', async () => {
     const members = ['a', 'ü', `/${'b'.repeat(99)}`, 'c'.repeat(600)].flatMap((path) =>
       [0, 1, 512, 513].map((size) => ({ path, size, open: () => Readable.from(Buffer.alloc(size)) })),
     );
-    expect(tarLength(members)).toBe((await buffer(tarOf(members))).length);
+    expect(computeTarLength(members)).toBe((await buffer(streamTarArchive(members))).length);
   });
 
   it('passes on the error of a source', async () => {
     const error = new Error('read failed');
-    await expect(buffer(tarOf([{ path: 'a', size: 1, open: () => Promise.reject(error) }]))).rejects.toBe(error);
+    await expect(buffer(streamTarArchive([{ path: 'a', size: 1, open: () => Promise.reject(error) }]))).rejects.toBe(
+      error,
+    );
   });
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { converters } from '../../../../../node/toolbox/conversions.js';
+import { createConverterFinder } from '../../../../../node/toolbox/conversions.js';
 
 const datatypes = createDatatypes();
 
@@ -29,5 +29,5 @@ it.each([
   ['bed_tabix.gz', 'tabular', 'bed'],
   ['bed_tabix.gz', 'interval_tabix.gz', undefined],
 ])('converts %s at an input for %s to %s', (extension, formats, to) => {
-  expect(converters(datatypes, () => true)(formats.split(','), extension)?.to).toBe(to);
+  expect(createConverterFinder(datatypes, () => true)(formats.split(','), extension)?.to).toBe(to);
 });

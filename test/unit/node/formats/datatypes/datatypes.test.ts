@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { niceSize } from '../../../../../protocol/runtime/text/amounts.js';
+import { formatGalaxySize } from '../../../../../protocol/runtime/text/amounts.js';
 
 const datatypes = createDatatypes();
 let folder: string;
@@ -260,7 +260,7 @@ describe('inspecting gives', () => {
     const small = createDatatypes({ countedBytesMax: 1e9, decompressedBytesMax: 1000 });
     const packed = gzipSync(FASTQ.repeat(1000));
     const { blurb, metadata, peek } = await small.inspect(await file(packed), 'fastqsanger.gz');
-    expect(blurb).toBe(niceSize(packed.length));
+    expect(blurb).toBe(formatGalaxySize(packed.length));
     expect(metadata).toEqual({});
     expect(peek).toMatch(/^@read1/);
   });
@@ -312,7 +312,7 @@ describe('the table of datatypes', () => {
 });
 
 it('sizes are written as Galaxy writes them', () => {
-  expect([0, 1023, 1024, 1_500_000, 5 * 1024 ** 3].map(niceSize)).toEqual([
+  expect([0, 1023, 1024, 1_500_000, 5 * 1024 ** 3].map(formatGalaxySize)).toEqual([
     '0 bytes',
     '1023 bytes',
     '1.0 KB',

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { endRemarks, remarksOn } from '../../../../../node/formats/datatypes/remarks.js';
+import { getTruncationWarnings, getUploadWarnings } from '../../../../../node/formats/datatypes/upload-warnings.js';
 
 const remarks = (text: string, extension: string, name = 'table.tsv') =>
-  remarksOn({ text, truncated: false, extension, name }).join('\n');
+  getUploadWarnings({ text, truncated: false, extension, name }).join('\n');
 const ROWS = 'MYC\t1.5\nTP53\t2\nKRAS\t3\nEGFR\t4\n';
 
 describe('of an uploaded text is said', () => {
@@ -37,13 +37,13 @@ describe('of an uploaded text is said', () => {
 
 it('a text that ends within a record may have been cut off', () => {
   const reads = '@a\nACGT\n+\nIIII\n@b\nACGT\n+\nIIII\n';
-  expect(endRemarks(reads, 'reads', false)).toEqual([]);
+  expect(getTruncationWarnings(reads, 'reads', false)).toEqual([]);
   for (const missing of [3, 7, 9]) {
-    expect(endRemarks(`${reads.slice(0, -missing)}\n`, 'reads', true), `${missing}`).toEqual([
+    expect(getTruncationWarnings(`${reads.slice(0, -missing)}\n`, 'reads', true), `${missing}`).toEqual([
       expect.stringContaining('The last read is incomplete'),
     ]);
   }
   const table = 'chr1\t1\t2\nchr2\t3\n';
-  expect(endRemarks(table, 'table', true)).toEqual([expect.stringContaining('only 2 of 3 columns')]);
-  expect(endRemarks(table, 'table', false)).toEqual([]);
+  expect(getTruncationWarnings(table, 'table', true)).toEqual([expect.stringContaining('only 2 of 3 columns')]);
+  expect(getTruncationWarnings(table, 'table', false)).toEqual([]);
 });

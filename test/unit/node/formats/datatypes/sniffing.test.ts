@@ -1,10 +1,10 @@
 /** Types as Galaxy's rules find them, from small texts; and that the registry knows every type that can be found. */
 import { expect, test } from 'vitest';
 import { DATATYPE_TABLE } from '../../../../../node/formats/datatypes/datatypes-table.js';
-import { ORDER } from '../../../../../node/formats/datatypes/sniffing/order.js';
-import { OURS } from '../../../../../node/formats/datatypes/sniffing/ours.js';
-import { Sample } from '../../../../../node/formats/datatypes/sniffing/sample.js';
-import { sniffSample, staysPacked } from '../../../../../node/formats/datatypes/sniffing/sniff-sample.js';
+import { GALAXY_SNIFF_ORDER } from '../../../../../node/formats/datatypes/sniffing/order.js';
+import { SNIFF_OVERRIDES } from '../../../../../node/formats/datatypes/sniffing/overrides.js';
+import { FileSample } from '../../../../../node/formats/datatypes/sniffing/sample.js';
+import { isKeptCompressed, sniffSample } from '../../../../../node/formats/datatypes/sniffing/sniff-sample.js';
 
 test.each([
   ['interval', '#chrom\tstart\tend\tname\tstrand\nchr1\t10\t20\ta\t+\nchr1\t30\t40\tb\t-\n'],
@@ -29,18 +29,20 @@ test.each([
   ['fastqsanger', `@hifi\nACGT\n+\n~~~~\n`],
 ])('%s', (extension, text) => {
   const bytes = Buffer.from(text);
-  expect(sniffSample(new Sample({ bytes, truncated: false, size: bytes.length }))).toBe(extension);
+  expect(sniffSample(new FileSample({ bytes, truncated: false, size: bytes.length }))).toBe(extension);
 });
 
 test('every type that can be found is in the registry', () => {
   const known = new Set(DATATYPE_TABLE.map(({ extension }) => extension));
-  const found = [...ORDER, ...OURS.map(({ rule }) => rule)].flatMap(([extension, , , packings = '']) => [
-    extension,
-    ...packings.split(' ').flatMap((packing) => (packing === '' ? [] : [`${extension}.${packing}`])),
-  ]);
+  const found = [...GALAXY_SNIFF_ORDER, ...SNIFF_OVERRIDES.map(({ rule }) => rule)].flatMap(
+    ([extension, , , packings = '']) => [
+      extension,
+      ...packings.split(' ').flatMap((packing) => (packing === '' ? [] : [`${extension}.${packing}`])),
+    ],
+  );
   expect(found.filter((extension) => !known.has(extension))).toEqual([]);
 });
 
 test('reads stay packed, intervals do not', () => {
-  expect(['fastqsanger.gz', 'bam', 'bed.gz', 'gz'].map(staysPacked)).toEqual([true, true, false, false]);
+  expect(['fastqsanger.gz', 'bam', 'bed.gz', 'gz'].map(isKeptCompressed)).toEqual([true, true, false, false]);
 });

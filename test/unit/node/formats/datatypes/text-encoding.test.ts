@@ -1,6 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { asUtf8, decodeText, textForm, wholeCharacters } from '../../../../../node/formats/datatypes/text-encoding.js';
+import {
+  decodeText,
+  detectTextEncoding,
+  getCompleteUtf8Length,
+  transcodeToUtf8,
+} from '../../../../../node/formats/datatypes/text-encoding.js';
 
 describe('a text', () => {
   it.each<[what: string, bytes: Buffer, encoding: string | undefined]>([
@@ -12,7 +17,7 @@ describe('a text', () => {
     ['an image that begins as UTF-16 does', Buffer.from([0xff, 0xfe, 0x00, 0x00, 0x01, 0x00, 0x02, 0x00]), undefined],
     ['numbers of two bytes', Buffer.from([5, 0, 6, 0, 7, 0, 8, 0, 9, 0]), undefined],
   ])('is told from its bytes: %s', (_what, bytes, encoding) => {
-    expect(textForm(bytes)?.encoding).toBe(encoding);
+    expect(detectTextEncoding(bytes)?.encoding).toBe(encoding);
   });
 
   it('is read line by line where one of them is in a code page', () => {
@@ -38,7 +43,7 @@ describe('a text', () => {
           for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
         }
         const out: Buffer[] = [];
-        for await (const part of asUtf8(parts(), form)) out.push(part);
+        for await (const part of transcodeToUtf8(parts(), form)) out.push(part);
         expect(Buffer.concat(out).toString('utf8')).toBe(text);
       }),
       { numRuns: 200 },
@@ -47,6 +52,6 @@ describe('a text', () => {
 
   it('has half a character at its end or none', () => {
     const bytes = Buffer.from('a😀');
-    expect([1, 2, 3, 4, 5].map((end) => wholeCharacters(bytes.subarray(0, end)))).toEqual([1, 1, 1, 1, 5]);
+    expect([1, 2, 3, 4, 5].map((end) => getCompleteUtf8Length(bytes.subarray(0, end)))).toEqual([1, 1, 1, 1, 5]);
   });
 });

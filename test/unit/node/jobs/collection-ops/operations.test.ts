@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
-import { operationOf } from '../../../../../node/jobs/collection-ops/operations.js';
-import { OPERATION_IDS } from '../../../../../node/toolbox/operation-ids.js';
+import { findCollectionOperation } from '../../../../../node/jobs/collection-ops/operations.js';
+import { COLLECTION_OPERATION_IDS } from '../../../../../node/toolbox/operation-ids.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { ANNA, HISTORY, nextId, removeWorlds } from '../../../../fixtures/node/jobs/world.js';
 import { hda, hdca, OperationWorld, shapeOf } from './world.js';
@@ -12,8 +12,8 @@ const PAIRS = { s1: { forward: 'f1', reverse: 'r1' }, s2: { forward: 'f2', rever
 
 describe('operations on collections', () => {
   it('each tool has its operation', () => {
-    expect(OPERATION_IDS.filter((id) => operationOf(id) === undefined)).toEqual([]);
-    expect(operationOf('toString')).toBeUndefined();
+    expect(COLLECTION_OPERATION_IDS.filter((id) => findCollectionOperation(id) === undefined)).toEqual([]);
+    expect(findCollectionOperation('toString')).toBeUndefined();
   });
 
   it('zip makes a pair of two datasets, and a list of pairs of two lists; unzip takes them apart', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readRules } from '../../../../../node/jobs/collection-ops/apply-rules.js';
+import { parseRuleSet } from '../../../../../node/jobs/collection-ops/apply-rules.js';
 import { applyRules } from '../../../../../node/jobs/collection-ops/rule-set.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 
@@ -31,7 +31,9 @@ function cellsAfter(identifier: string, rule: JsonObject) {
     { type: 'add_column_metadata', value: 'identifier0' },
     { target_column: 0, ...rule },
   ];
-  return applyRules(readRules({ rules }), [{ identifiers: [identifier], indices: [4], tags: [] }])[0]?.cells.slice(1);
+  return applyRules(parseRuleSet({ rules }), [{ identifiers: [identifier], indices: [4], tags: [] }])[0]?.cells.slice(
+    1,
+  );
 }
 
 const REGEX = { type: 'add_column_regex', expression: '(?P<letter>a)(b)' };

@@ -1,14 +1,14 @@
 /** The real job side with the bundled tools, and datasets and collections that a test says in a line. */
 
-import { type Level, levelDrafts } from '../../../../../node/data/collections/collection-drafts.js';
+import { buildElementTreeDrafts, type ElementTree } from '../../../../../node/data/collections/collection-drafts.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import type { SubmittedJob } from '../../../../../node/jobs/job.js';
-import { toolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { createToolContext } from '../../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
-import { type AccountView, contentOf } from '../../../../../protocol/account/records.js';
+import { type AccountView, getDatasetContent } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, nextId, World } from '../../../../fixtures/node/jobs/world.js';
 
@@ -71,8 +71,8 @@ export class OperationWorld {
   }
 
   async collection(collectionType: string, shape: Shape, more: JsonObject = {}): Promise<string> {
-    const level = async (inner: Shape): Promise<Level> => {
-      const made: Level = [];
+    const level = async (inner: Shape): Promise<ElementTree> => {
+      const made: ElementTree = [];
       for (const [identifier, one] of Object.entries(inner)) {
         if (typeof one !== 'string') made.push({ identifier, inner: await level(one) });
         else made.push({ identifier, kind: 'dataset', id: /^[0-9a-f]{16}$/.test(one) ? one : await this.dataset(one) });
@@ -84,7 +84,7 @@ export class OperationWorld {
     await this.world.log.append(ANNA, (now) => {
       const base = { history: HISTORY, hid: now.nextHid(HISTORY), createdAt: 1, collectionType };
       const payload = { ...base, id, name: `a ${collectionType}`, elements: [], ...more };
-      return [{ type: 'collection.created', payload }, ...levelDrafts(id, members, base)];
+      return [{ type: 'collection.created', payload }, ...buildElementTreeDrafts(id, members, base)];
     });
     return id;
   }
@@ -93,7 +93,7 @@ export class OperationWorld {
     const found = this.toolbox.tool(tool);
     if (found === undefined) throw new Error(`there is no ${tool}`);
     const view = await this.world.view();
-    const context = toolContext(view, HISTORY, { blobs: this.world.blobs, tables: { table: () => undefined } });
+    const context = createToolContext(view, HISTORY, { blobs: this.world.blobs, tables: { table: () => undefined } });
     const plan = planToolRun(this.toolbox, found, inputs, context);
     if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
     return this.world.jobs.submit(ANNA, plan.submissions, plan.implicit);
@@ -127,7 +127,7 @@ export function shapeOf(view: AccountView, id: string): Shape {
 
 function textOf(view: AccountView, id: string): string {
   const record = view.get('dataset', id);
-  return (record && contentOf(view, record)?.peek) ?? '(nothing)';
+  return (record && getDatasetContent(view, record)?.peek) ?? '(nothing)';
 }
 
 async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {

@@ -6,15 +6,15 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { keepRun, stateFolder } from '../../../../../node/jobs/handler/run-state.js';
-import type { Address } from '../../../../../node/jobs/interactive/addresses.js';
-import { finishFile } from '../../../../../node/jobs/interactive/interactive-run.js';
+import { runStateFolder, saveRun } from '../../../../../node/jobs/handler/run-state.js';
+import type { EntryPointAddress } from '../../../../../node/jobs/interactive/addresses.js';
+import { interactiveStopFilePath } from '../../../../../node/jobs/interactive/interactive-run.js';
 import {
-  CONNECTIONS_MAX,
-  type InteractiveDeps,
+  INTERACTIVE_CONNECTIONS_MAX,
   InteractiveTools,
+  type InteractiveToolsDeps,
 } from '../../../../../node/jobs/interactive/interactive-tools.js';
-import { headersForBrowser, pathForTool } from '../../../../../node/jobs/interactive/passed-on.js';
+import { filterHeadersForBrowser, rewritePathForTool } from '../../../../../node/jobs/interactive/proxy-headers.js';
 import type { Tool } from '../../../../../node/toolbox/tool.js';
 import type { AccountView, JobRecord } from '../../../../../protocol/account/records.js';
 import { type Door, MASTER_KEY, openDoor } from '../../../../fixtures/node/api/auth/door.js';
@@ -57,11 +57,11 @@ const tool = createServer(async (asked, answer) => {
 
 /** The job is in the log of nobody, and shown to its owner as if it were in hers. */
 class Tools extends InteractiveTools {
-  override at(view: AccountView, address: Address) {
+  override at(view: AccountView, address: EntryPointAddress) {
     return super.at(view.account === owner ? ({ get: () => record } as unknown as AccountView) : view, address);
   }
 }
-const deps: InteractiveDeps = {
+const deps: InteractiveToolsDeps = {
   clock,
   toolbox: { tool: () => undefined },
   jobs: {
@@ -103,8 +103,8 @@ function ask(path: string, headers: OutgoingHttpHeaders, body?: string) {
 const statusOf = async (...asked: Parameters<typeof ask>) => (await ask(...asked)).answer.resume().statusCode;
 
 beforeAll(async () => {
-  for (const path of [folder, stateFolder(folder)]) mkdirSync(path);
-  keepRun({ spec: specOf(folder), machineBoot: '', givenAt: 0 });
+  for (const path of [folder, runStateFolder(folder)]) mkdirSync(path);
+  saveRun({ spec: specOf(folder), machineBoot: '', givenAt: 0 });
   await once(tool.listen(0, '127.0.0.1'), 'listening');
   await tools.start();
   const options = { allowUserImpersonation: true, masterApiKey: MASTER_KEY };
@@ -164,9 +164,12 @@ it('what the tool answers holds below its own path alone', async () => {
 
 it('a tool that knows its path is asked with it, and its redirects stay', () => {
   const way = { prefix: PREFIX, point: { keepsPath: true }, origin: 'http://galaxy.example' };
-  expect(pathForTool('/lab', way)).toBe(`${PREFIX}/lab`);
+  expect(rewritePathForTool('/lab', way)).toBe(`${PREFIX}/lab`);
   const said = { location: '/next', 'set-cookie': [`a=1; path=${PREFIX}/lab`] };
-  expect(headersForBrowser(said, way)).toMatchObject({ location: '/next', 'set-cookie': [`a=1; Path=${PREFIX}/lab`] });
+  expect(filterHeadersForBrowser(said, way)).toMatchObject({
+    location: '/next',
+    'set-cookie': [`a=1; Path=${PREFIX}/lab`],
+  });
 });
 
 it.each([{}, WEB_SOCKET])('nobody but its owner gets in: %o', async (more) => {
@@ -211,7 +214,7 @@ it('a WebSocket carries bytes both ways, and is closed when the run has ended', 
 });
 
 it('a tool has a bound on its connections', async () => {
-  const sockets = await Promise.all(Array.from({ length: CONNECTIONS_MAX }, () => tools.connect(entry)));
+  const sockets = await Promise.all(Array.from({ length: INTERACTIVE_CONNECTIONS_MAX }, () => tools.connect(entry)));
   expect(await statusOf(`${PREFIX}/`, ada)).toBe(429);
   for (const socket of sockets) socket.destroy();
 });
@@ -229,9 +232,9 @@ it('an account stays where its tool runs, and one that runs at another node is n
 it('stopping cancels a job that has not begun, and lets one that runs finish', async () => {
   isRunning = false;
   await tools.finish(owner, entry);
-  expect([cancelled, existsSync(finishFile(folder))]).toEqual([[JOB], false]);
+  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[JOB], false]);
   isRunning = true;
   await tools.finish(owner, entry);
-  expect([cancelled, existsSync(finishFile(folder))]).toEqual([[JOB], true]);
+  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[JOB], true]);
   expect(await statusOf(`${PREFIX}/`, ada)).toBe(404);
 });

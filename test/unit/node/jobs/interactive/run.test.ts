@@ -1,10 +1,10 @@
 /** From the wrapper of an interactive tool to the spec of its run. */
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { asInteractive } from '../../../../../node/jobs/interactive/interactive-run.js';
+import { adaptSpecForInteractiveTool } from '../../../../../node/jobs/interactive/interactive-run.js';
 import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
 import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
-import { whyNotInteractive } from '../../../../../node/toolbox/requirements/interactive-needs.js';
+import { checkInteractivePrerequisites } from '../../../../../node/toolbox/requirements/interactive-needs.js';
 import { RequirementResolver } from '../../../../../node/toolbox/requirements/requirements.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import { temporaryFolder, toolboxOf } from '../../../../fixtures/node/toolbox/run-tool.js';
@@ -69,8 +69,8 @@ describe('whether it may run', () => {
     [{ isInContainer: false }, 'no image'],
     [{ canEnter: false }, 'nsenter'],
   ])('not with %o', (facts, reason) => {
-    expect(whyNotInteractive(able)).toBeUndefined();
-    expect(whyNotInteractive({ ...able, ...facts })).toContain(reason);
+    expect(checkInteractivePrerequisites(able)).toBeUndefined();
+    expect(checkInteractivePrerequisites({ ...able, ...facts })).toContain(reason);
   });
 
   it('a node refuses it unless it is switched on, and never runs it bare', () => {
@@ -88,7 +88,7 @@ describe('whether it may run', () => {
 
 describe('its run', () => {
   it('is confined, has no network, is told its path, and fails by its exit code alone', () => {
-    expect(asInteractive(specOf('/run'), 't', 1000).work).toMatchObject({
+    expect(adaptSpecForInteractiveTool(specOf('/run'), 't', 1000).work).toMatchObject({
       place: { confined: true, network: false },
       command: {
         environment: { P: `/interactivetool/ep/${JOB}/0/lab` },
@@ -104,13 +104,13 @@ describe('its run', () => {
     [300, 300],
   ])('with a time limit of %s for the job and 1000 for interactive tools has %s', (walltimeMs, wanted) => {
     const spec = specOf('/run');
-    expect(asInteractive({ ...spec, limits: { ...spec.limits, walltimeMs } }, 't', 1000).limits.walltimeMs).toBe(
-      wanted,
-    );
+    expect(
+      adaptSpecForInteractiveTool({ ...spec, limits: { ...spec.limits, walltimeMs } }, 't', 1000).limits.walltimeMs,
+    ).toBe(wanted);
   });
 
   it('is refused for a batch system', () => {
     const spec: RunSpec = { ...specOf('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
-    expect(() => asInteractive(spec, 't', 1000)).toThrow('send t to slurm');
+    expect(() => adaptSpecForInteractiveTool(spec, 't', 1000)).toThrow('send t to slurm');
   });
 });

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readOptions } from '../../../../../bin/cli/options.js';
-import { addValidateCommand } from '../../../../../bin/node-commands/config-validate.js';
-import { NODE_SOURCE } from '../../../../../bin/node-commands/node-source.js';
+import { addConfigValidateCommand } from '../../../../../bin/node-commands/config-validate.js';
+import { NODE_OPTION_SOURCE } from '../../../../../bin/node-commands/node-source.js';
 import { loadRouting } from '../../../../../node/jobs/routing/load.js';
-import { readSpecification } from '../../../../../node/jobs/routing/native-specification.js';
+import { parseNativeSpecification } from '../../../../../node/jobs/routing/native-specification.js';
 import {
   ADA,
   ended,
@@ -241,10 +241,10 @@ describe('a native specification', () => {
     ['--time=0 --mem=0', { walltimeMs: null, memoryMb: null }],
     ['-N1 -n2 --cpus-per-task=3 -p a', { cores: 6, rest: ['-N1', '-p', 'a'] }],
     ['--gres=tmp:9,gpu:a100:2 --mem=2048K', { gpus: 2, memoryMb: 2, rest: ['--gres=tmp:9,gpu:a100:2'] }],
-  ])('says what a job gets: %s', (text, expected) => expect(readSpecification(text)).toMatchObject(expected));
+  ])('says what a job gets: %s', (text, expected) => expect(parseNativeSpecification(text)).toMatchObject(expected));
 
   it.each(['--mem=None', '--time', '-J "a'])('is refused: %s', (text) => {
-    expect(readSpecification(text)).toBeTypeOf('string');
+    expect(parseNativeSpecification(text)).toBeTypeOf('string');
   });
 });
 
@@ -262,7 +262,7 @@ describe('config validate', () => {
       vi.spyOn(process, 'exit').mockImplementation((given) => resolve(given) as never),
     );
     const config = new Command();
-    addValidateCommand(config, (flags) => readOptions(NODE_SOURCE, flags));
+    addConfigValidateCommand(config, (flags) => readOptions(NODE_OPTION_SOURCE, flags));
     const set = `jobs.tpv=[${join(folder, 't.yml')}]`;
     void config.parseAsync(['validate', '--data', folder, '--set', set, ...more], { from: 'user' });
     return { code: await code, out };

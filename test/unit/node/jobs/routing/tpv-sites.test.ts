@@ -1,6 +1,6 @@
 /** What sites do with TPV: their own files over a published one, keys for whole repositories, helpers, slips of the pen. */
 import { describe, expect, it } from 'vitest';
-import { problemText } from '../../../../../node/jobs/routing/problems.js';
+import { formatRoutingProblem } from '../../../../../node/jobs/routing/problems.js';
 import { fromConf, fromTpv, GB, job, levels, placed, said } from '../../../../fixtures/node/jobs/routing/support.js';
 
 const HERE = 'destinations: {here: {runner: local}}';
@@ -8,7 +8,7 @@ const HERE = 'destinations: {here: {runner: local}}';
 describe('a figure that names itself', () => {
   it('is named with its file, line and entity', async () => {
     const routing = await fromTpv('tools:\n x:\n  mem: 4\n  rules:\n  - if: input_size > 2\n    mem: mem * 2', HERE);
-    expect(routing.problems.map(problemText)).toEqual([
+    expect(routing.problems.map(formatRoutingProblem)).toEqual([
       expect.stringMatching(/^rule 1 of tool x \(.*tpv0.yml:6\): `mem` depends on itself/),
     ]);
     expect(placed(routing.route(job('x'))).memoryMb).toBe(4096);

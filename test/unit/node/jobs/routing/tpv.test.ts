@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { IdPattern, ToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
+import { TpvIdPattern, TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import { ADA, ended, fromTpv, GB, job, levels, placed, said } from '../../../../fixtures/node/jobs/routing/support.js';
 
 const HERE = 'destinations: {here: {runner: local}}';
@@ -73,14 +73,14 @@ destinations:
     ['shed.org/repos/o/r/bwa/.*', 'shed.org/repos/o/r/bwa/1.0', true],
     ['shed.org/repos/o/r/bwa/.*', 'shed.org/repos/other/r/bwa/1.0', false],
   ])('match by id: %s and %s', (key, id, expected) => {
-    expect(new ToolPattern(key).matches({ id, version: '1.0' })).toBe(expected);
+    expect(new TpvToolPattern(key).matches({ id, version: '1.0' })).toBe(expected);
   });
 
   it('are matched once for each tool, however many jobs it has', async () => {
     const tools = Array.from({ length: 30 }, (_, n) => `  shed.org/repos/o/r/t${n}/.*: {cores: ${n + 1}}`);
     const routing = await fromTpv(`tools:\n${tools.join('\n')}`, HERE);
     expect(placed(routing.route(job('t7'))).cores).toBe(8);
-    const matches = vi.spyOn(IdPattern.prototype, 'matches');
+    const matches = vi.spyOn(TpvIdPattern.prototype, 'matches');
     onTestFinished(() => matches.mockRestore());
     expect(placed(routing.route(job('t7', { job: 'j2' }))).cores).toBe(8);
     expect(matches).not.toHaveBeenCalled();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { nameTags } from '../../../../../node/jobs/submit/name-tags.js';
-import { planImplicit, planSubmission } from '../../../../../node/jobs/submit/submission.js';
+import { planImplicitCollections, planSubmission } from '../../../../../node/jobs/submit/submission.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
 
@@ -54,6 +54,6 @@ it('what a tool makes carries the name: tags of its inputs and of the collection
     ['dataset.created', ['name:list', 'name:in']],
     ['collection.created', ['name:list', 'name:in']],
   ]);
-  const implicit = planImplicit(plan.implicit, plan.submissions, [identity], 1, 0);
+  const implicit = planImplicitCollections(plan.implicit, plan.submissions, [identity], 1, 0);
   expect(implicit.drafts[0]?.payload.tags).toEqual(['name:list', 'name:in']);
 });

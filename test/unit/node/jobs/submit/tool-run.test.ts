@@ -1,6 +1,6 @@
 /** A run over collections: its jobs, and the collections that they make together. */
 import { describe, expect, it } from 'vitest';
-import { planInTurns, planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
+import { planToolRun, planToolRunAsync } from '../../../../../node/jobs/submit/tool-run.js';
 import type { ExpandedJob, OutputPlan, Tool } from '../../../../../node/toolbox/tool.js';
 import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
 
@@ -51,7 +51,7 @@ describe('a tool that runs over a collection', () => {
   it('is planned in turns where others wait, with the same result', async () => {
     const made = () => fakeToolbox(120, () => ({ outputs: [output('a', 'A')], collections: [] }));
     const toolbox = made();
-    const planning = planInTurns(toolbox, tool, {}, context);
+    const planning = planToolRunAsync(toolbox, tool, {}, context);
     // What others get to do now, before it goes on.
     expect(toolbox.asked.length).toBeLessThan(60);
     expect(await planning).toEqual(planToolRun(made(), tool, {}, context));

@@ -1,7 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Absence, type AbsenceDeps, type AwayProgress, LEAVING_MS } from '../../../../../node/network/away/absence.js';
-import { AtWork } from '../../../../../node/network/away/at-work.js';
-import { awayCommand, awayText } from '../../../../../node/network/away/command.js';
+import {
+  TEMPORARY_SHUTDOWN_MS_MAX,
+  TemporaryShutdown,
+  type TemporaryShutdownDeps,
+  type TemporaryShutdownProgress,
+} from '../../../../../node/network/away/absence.js';
+import { ActiveUserTracker } from '../../../../../node/network/away/active-users.js';
+import { awayCommand, formatTemporaryShutdownResult } from '../../../../../node/network/away/command.js';
 import { sleep } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { drive } from '../../../../fixtures/node/network/drain/world.js';
@@ -25,8 +30,8 @@ describe('a node that goes away for a while', () => {
   let did: string[];
   let refusal: Error | undefined;
   let stuck: Set<string>;
-  let absence: Absence;
-  let deps: AbsenceDeps;
+  let absence: TemporaryShutdown;
+  let deps: TemporaryShutdownDeps;
 
   beforeEach(() => {
     clock = new ManualClock();
@@ -84,10 +89,10 @@ describe('a node that goes away for a while', () => {
       clock,
       logger: silentLogger,
     };
-    absence = new Absence(deps);
+    absence = new TemporaryShutdown(deps);
   });
 
-  const go = (said: AwayProgress[] = []) =>
+  const go = (said: TemporaryShutdownProgress[] = []) =>
     drive(
       clock,
       absence.go(FOR_MS, (progress) => said.push(progress)),
@@ -123,7 +128,7 @@ describe('a node that goes away for a while', () => {
     ];
     const end = await go();
     expect(end).toMatchObject({ runs: { elsewhere: 1, here: 1 } });
-    expect(awayText(end).join(' ')).toContain('Running on while the node is off: 2 jobs.');
+    expect(formatTemporaryShutdownResult(end).join(' ')).toContain('Running on while the node is off: 2 jobs.');
   });
 
   it('leaves what runs for a guest to its next start', async () => {
@@ -136,16 +141,18 @@ describe('a node that goes away for a while', () => {
     refusal = new Error('it is an older one');
     const end = await go();
     expect([...here.keys()]).toEqual(['ada', 'bob', 'local']);
-    expect(awayText(end).at(-1)).toMatch(/it is an older one/);
+    expect(formatTemporaryShutdownResult(end).at(-1)).toMatch(/it is an older one/);
   });
 
   it('ends in time with what nobody could take, and names it', async () => {
     left = { changes: 0, objects: 3, bytes: 5_000_000 };
-    const [began, said] = [clock.monotonic(), [] as AwayProgress[]];
+    const [began, said] = [clock.monotonic(), [] as TemporaryShutdownProgress[]];
     const end = await go(said);
-    expect(clock.monotonic() - began).toBeLessThanOrEqual(LEAVING_MS + 1000);
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_MS_MAX + 1000);
     expect(said.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
-    expect(awayText(end).join(' ')).toMatch(/Here alone until this node is back: 3 files, 5\.0 MB/);
+    expect(formatTemporaryShutdownResult(end).join(' ')).toMatch(
+      /Here alone until this node is back: 3 files, 5\.0 MB/,
+    );
   });
 
   it('ends in time when a new home takes no tail and a run does not end', async () => {
@@ -157,7 +164,7 @@ describe('a node that goes away for a while', () => {
     };
     const began = clock.monotonic();
     expect(await go()).toMatchObject({ moved: 1, stayed: 0 });
-    expect(clock.monotonic() - began).toBeLessThanOrEqual(LEAVING_MS + 1000);
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_MS_MAX + 1000);
   });
 
   it('is broken off at once by a stop', async () => {
@@ -170,8 +177,10 @@ describe('a node that goes away for a while', () => {
 
   it('names uploads and outcomes that are only here', async () => {
     const jobs = { ...deps.jobs, uploadsLeft: 1, undelivered: 3 };
-    absence = new Absence({ ...deps, jobs, uploads: { ...deps.uploads, unused: 2 } });
-    expect(awayText(await go()).join(' ')).toMatch(/back: 1 upload on the way in, 2 uploads not finished .*, 3 ends/);
+    absence = new TemporaryShutdown({ ...deps, jobs, uploads: { ...deps.uploads, unused: 2 } });
+    expect(formatTemporaryShutdownResult(await go()).join(' ')).toMatch(
+      /back: 1 upload on the way in, 2 uploads not finished .*, 3 ends/,
+    );
   });
 
   it('is refused while it leaves for good, and with a time that is none', async () => {
@@ -190,7 +199,7 @@ describe('a node that goes away for a while', () => {
 
 it('somebody is at work for a minute after her last request', () => {
   const clock = new ManualClock();
-  const atWork = new AtWork({ clock });
+  const atWork = new ActiveUserTracker({ clock });
   atWork.asked('ada');
   clock.advance(40_000);
   atWork.asked('bob');
@@ -205,7 +214,7 @@ it('somebody is at work for a minute after her last request', () => {
 
 it('somebody is at work for as long as a request of hers takes', () => {
   const clock = new ManualClock();
-  const atWork = new AtWork({ clock });
+  const atWork = new ActiveUserTracker({ clock });
   const [first, second] = [atWork.begin('ada'), atWork.begin('ada')];
   first();
   clock.advance(600_000);

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { AtWork } from '../../../../../node/network/away/at-work.js';
+import { ActiveUserTracker } from '../../../../../node/network/away/active-users.js';
 
 it('users ask for a second after a request began, however long it lasts', () => {
   let now = 0;
-  const atWork = new AtWork({ clock: { monotonic: () => now } });
+  const atWork = new ActiveUserTracker({ clock: { monotonic: () => now } });
   expect(atWork.isAskedNow()).toBe(false);
   atWork.begin('anna');
   now = 999;

@@ -1,11 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { type BundleManifest, readManifest, summarize } from '../../../../../node/network/bundles/manifest.js';
-import { describeSmall } from '../../../../../protocol/blobs/manifest.js';
+import {
+  type BundleManifest,
+  parseBundleManifest,
+  summarizeBundleManifest,
+} from '../../../../../node/network/bundles/manifest.js';
+import { hashSmallBlob } from '../../../../../protocol/blobs/manifest.js';
 import { checkBundle, signBundle } from '../../../../../protocol/trust/bundle.js';
 import { issueCredential } from '../../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 
-const { blob } = describeSmall(Buffer.from('ACGT'));
+const { blob } = hashSmallBlob(Buffer.from('ACGT'));
 const file = (path: string, more = {}) => ({ path, blob, size: 4, isExecutable: false, ...more });
 const data = (more = {}) => ({
   kind: 'data',
@@ -31,9 +35,13 @@ const repository = (more = {}) => ({
   },
   files: [],
 });
-const summaryOf = (manifest: object) => ({ ...summarize(manifest as BundleManifest), id: blob, manifestBytes: 1 });
+const summaryOf = (manifest: object) => ({
+  ...summarizeBundleManifest(manifest as BundleManifest),
+  id: blob,
+  manifestBytes: 1,
+});
 const read = (manifest: object, signed = {}) =>
-  readManifest(JSON.stringify(manifest), { ...summaryOf(manifest), ...signed });
+  parseBundleManifest(JSON.stringify(manifest), { ...summaryOf(manifest), ...signed });
 const invalid = expect.objectContaining({ code: 'bundle/invalid' });
 
 describe("a peer's manifest", () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { estimate, limitsText } from '../../../../../node/network/drain/estimate.js';
-import { stretchedMs } from '../../../../../node/network/replication/hours.js';
+import { describeReplicationLimits, estimateReplicationTime } from '../../../../../node/network/drain/estimate.js';
+import { getWindowedDurationMs } from '../../../../../node/network/replication/hours.js';
 
 const HOUR_MS = 3_600_000;
 const at = (hour: number) => new Date(2026, 0, 10, hour);
@@ -15,20 +15,27 @@ it.each([
   [6, 17, 65],
   [12, 0, 0],
 ])('begun at %i:00, %i hours of copying at night take %i', (hour, work, takes) => {
-  expect(stretchedMs('22:00-06:00', at(hour), work * HOUR_MS)).toBe(takes * HOUR_MS);
+  expect(getWindowedDurationMs('22:00-06:00', at(hour), work * HOUR_MS)).toBe(takes * HOUR_MS);
 });
 
 it('an estimate goes by the cap or by the measured rate, whichever is lower', () => {
-  expect(estimate(TO_SEND, undefined, LIMITS)).toMatchObject({ ms: 40_000, firstMs: 10_000, basis: 'cap' });
-  expect(estimate(TO_SEND, 9e6, LIMITS).ms).toBe(40_000);
-  expect(estimate(TO_SEND, 0.5e6, LIMITS)).toMatchObject({ ms: 80_000, basis: 'measured' });
+  expect(estimateReplicationTime(TO_SEND, undefined, LIMITS)).toMatchObject({
+    ms: 40_000,
+    firstMs: 10_000,
+    basis: 'cap',
+  });
+  expect(estimateReplicationTime(TO_SEND, 9e6, LIMITS).ms).toBe(40_000);
+  expect(estimateReplicationTime(TO_SEND, 0.5e6, LIMITS)).toMatchObject({ ms: 80_000, basis: 'measured' });
 });
 
 it('an estimate counts the wait for the hours, and names it even when no rate is known', () => {
   const limits = { ...LIMITS, hours: '22:00-06:00' };
-  expect(estimate(TO_SEND, undefined, limits).ms).toBe(10 * HOUR_MS + 30_000);
-  const unknown = estimate(TO_SEND, undefined, { ...limits, maxBytesPerSecond: null });
+  expect(estimateReplicationTime(TO_SEND, undefined, limits).ms).toBe(10 * HOUR_MS + 30_000);
+  const unknown = estimateReplicationTime(TO_SEND, undefined, { ...limits, maxBytesPerSecond: null });
   expect(unknown.ms).toBeNull();
-  expect(limitsText(unknown)[0]).toContain('wait 10.0 h for the hours 22:00-06:00');
-  expect(estimate(TO_SEND, 1e6, { ...limits, isLifted: true })).toMatchObject({ ms: 40_000, basis: 'capped-before' });
+  expect(describeReplicationLimits(unknown)[0]).toContain('wait 10.0 h for the hours 22:00-06:00');
+  expect(estimateReplicationTime(TO_SEND, 1e6, { ...limits, isLifted: true })).toMatchObject({
+    ms: 40_000,
+    basis: 'capped-before',
+  });
 });

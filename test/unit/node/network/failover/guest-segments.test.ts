@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { Sessions } from '../../../../../node/accounts/auth/session.js';
-import { hasNoGap, newestLease } from '../../../../../node/network/failover/held-log.js';
-import { createSegmentTrust } from '../../../../../protocol/log/segment-trust.js';
+import { findNewestLeaseToken, isAccountLogGapFree } from '../../../../../node/network/failover/held-log.js';
+import { createSegmentAuthenticator } from '../../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../../protocol/log/store-account-log.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { issueCredential } from '../../../../../protocol/trust/credential.js';
-import { issueGuestLease } from '../../../../../protocol/trust/guest-lease.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../../protocol/trust/lease.js';
+import { issueTemporaryHomeLease } from '../../../../../protocol/trust/temporary-home-lease.js';
 import {
   ACCOUNT,
   copy,
@@ -30,11 +30,12 @@ function credentialOf({ peerId }: NodeKey, signer = coordinator): string {
   return issueCredential(signer, { network: 'lab', peerId, name: 'Lyon', nodeNumber: 2, location: null }, 0).token;
 }
 
-const guestLease = (more = {}) => issueGuestLease(standIn, { lease, credential: credentialOf(standIn), ...more });
+const guestLease = (more = {}) =>
+  issueTemporaryHomeLease(standIn, { lease, credential: credentialOf(standIn), ...more });
 
 /** It writes whatever it is told to, as a broken member would. */
 function logOf(signer: NodeKey, token = '') {
-  const trust = createSegmentTrust({ signer, coordinator: () => coordinator.peerId });
+  const trust = createSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
   const leases = { current: (account: string) => ({ account, epoch: 7, token }) };
   return openAccountLog({ store: new MemoryStore(), clock, random, log: silentLogger, leases, trust }, { folder: '' });
 }
@@ -46,10 +47,10 @@ describe('a guest segment', () => {
     await copy(atHome, guest);
     await guest.append(ACCOUNT, () => [historyRenamed('renamed as a guest')]);
     for (const run of await runsFor(guest, atHome, ACCOUNT)) await holder.receive(run);
-    expect(await newestLease(holder, ACCOUNT, coordinator.peerId)).toBe(lease);
-    expect(await hasNoGap(holder, ACCOUNT)).toBe(false);
+    expect(await findNewestLeaseToken(holder, ACCOUNT, coordinator.peerId)).toBe(lease);
+    expect(await isAccountLogGapFree(holder, ACCOUNT)).toBe(false);
     await copy(holder, atHome);
-    expect(await hasNoGap(atHome, ACCOUNT)).toBe(true);
+    expect(await isAccountLogGapFree(atHome, ACCOUNT)).toBe(true);
     expect((await atHome.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('renamed as a guest');
   });
 

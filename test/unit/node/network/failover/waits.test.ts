@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Detours } from '../../../../../node/network/failover/detours.js';
-import { GuestLeases } from '../../../../../node/network/failover/guest-leases.js';
+import { FailoverAwareLeases } from '../../../../../node/network/failover/failover-leases.js';
+import { FallbackRouter } from '../../../../../node/network/failover/fallback-router.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { drive } from '../../../../fixtures/node/network/drain/world.js';
@@ -15,8 +15,8 @@ const nothing = async () => undefined;
 function world() {
   const clock = new ManualClock();
   const leases = { current: () => undefined, movedTo: () => undefined, onChange: () => () => {} };
-  const guests = new GuestLeases({ store: new MemoryStore(), held: leases });
-  const detours = new Detours({
+  const guests = new FailoverAwareLeases({ store: new MemoryStore(), held: leases });
+  const detours = new FallbackRouter({
     ...{ self: signer.peerId, signer, coordinator: '', credential: '', leases, guests, clock, logger: silentLogger },
     ...{ ask: never, hints: never, accountNamed: never, locate: never },
     homes: { status: () => ({ at: 'elsewhere', home: undefined }), whenHere: never, leave: never },

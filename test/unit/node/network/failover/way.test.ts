@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { search } from '../../../../../node/network/failover/search.js';
-import { chooseWay, type Word } from '../../../../../node/network/failover/way.js';
+import { type AccountLocationReport, chooseFallbackRoute } from '../../../../../node/network/failover/choose-route.js';
+import { searchMembersForAccount } from '../../../../../node/network/failover/search.js';
 import type { Holder } from '../../../../../node/network/replication/holders.js';
-import { likelyHolders } from '../../../../../node/network/replication/placement.js';
-import type { Whereabouts } from '../../../../../protocol/calls/detour.js';
+import { rankLikelyHolders } from '../../../../../node/network/replication/placement.js';
+import type { AccountLocationResponse } from '../../../../../protocol/calls/fallback-routing.js';
 import type { Liveness } from '../../../../../protocol/membership/liveness.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
-import { Background } from '../../../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../../protocol/trust/lease.js';
@@ -14,12 +14,16 @@ import { issueLease } from '../../../../../protocol/trust/lease.js';
 const account = '00000000000000a1';
 
 describe('the way to an account while the coordinator is away', () => {
-  const word = (peer: string, role: Word['role'], lease: Partial<Word['lease']> = {}): Word => ({
+  const word = (
+    peer: string,
+    role: AccountLocationReport['role'],
+    lease: Partial<AccountLocationReport['lease']> = {},
+  ): AccountLocationReport => ({
     ...{ peer, role },
     lease: { account, epoch: 5, home: 'home', token: '', ...lease },
   });
-  const way = (words: Word[], liveness: Liveness = 'dead', allReadGuests = true) =>
-    chooseWay({ words, isCoordinatorHeard: false }, { livenessOf: () => liveness, allReadGuests });
+  const way = (words: AccountLocationReport[], liveness: Liveness = 'dead', allReadGuests = true) =>
+    chooseFallbackRoute({ words, isCoordinatorHeard: false }, { livenessOf: () => liveness, allReadGuests });
 
   it('leads to a home that answers, whatever is said of it', () => {
     expect(way([word('a', 'ready'), word('home', 'home')])).toMatchObject({ to: 'home', peer: 'home' });
@@ -64,16 +68,16 @@ it('a search among a thousand members follows the account to a log partner of it
       ...{ serving: true, connected: index < 50, reachable: true },
     }),
   );
-  const partner = likelyHolders(home.peerId, members, 2).find(({ connected }) => !connected)?.peer ?? '';
+  const partner = rankLikelyHolders(home.peerId, members, 2).find(({ connected }) => !connected)?.peer ?? '';
   const lease = (signer: NodeKey, epoch: number, { peerId }: NodeKey) =>
     issueLease(signer, { account, epoch, node: peerId }, 0);
-  const known: Record<string, Whereabouts['known']> = {
+  const known: Record<string, AccountLocationResponse['known']> = {
     'node 0': { role: 'home', lease: lease(maker, 9, maker) },
     [maker.peerId]: { role: 'ready', lease: lease(coordinator, 1, maker), movedTo: { epoch: 2, home: home.peerId } },
     [partner]: { role: 'ready', lease: lease(coordinator, 2, home) },
   };
   let asked = 0;
-  const heard = await search(
+  const heard = await searchMembersForAccount(
     {
       ...{ self: 'self', coordinator: coordinator.peerId, clock: systemClock, logger: silentLogger },
       holders: { list: () => members },
@@ -84,8 +88,10 @@ it('a search among a thousand members follows the account to a log partner of it
       },
     },
     { account },
-    new Background({ log: silentLogger }).signal,
+    new BackgroundTasks({ log: silentLogger }).signal,
   );
-  expect(chooseWay(heard, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({ peer: partner });
+  expect(chooseFallbackRoute(heard, { livenessOf: () => 'dead', allReadGuests: true })).toMatchObject({
+    peer: partner,
+  });
   expect(asked).toBeLessThan(70);
 });

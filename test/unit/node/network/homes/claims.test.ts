@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
-import { claimOwn } from '../../../../../node/network/homes/claims.js';
+import { claimPreJoinAccounts } from '../../../../../node/network/homes/claims.js';
 import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { type Logger, silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -24,7 +24,7 @@ function world(accounts: string[]) {
   });
   const view = { list: (kind: string) => [{ hash: kind === 'key' ? 'k1' : 'i1', revoked: false }] };
   const run = (held: ReadonlySet<string> = NONE) =>
-    claimOwn(
+    claimPreJoinAccounts(
       {
         store,
         own: {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Homecoming } from '../../../../../node/network/homes/failback.js';
-import { nextTurn } from '../../../../../protocol/runtime/clock.js';
+import { AccountFailback } from '../../../../../node/network/homes/failback.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
@@ -15,12 +15,12 @@ describe('who was taken in while her own node was away', () => {
   let isLeaving: boolean;
   let isAsking: boolean;
   let changed: (account: string) => void;
-  let homecoming: Homecoming;
+  let homecoming: AccountFailback;
 
   const pass = async (ms: number) => {
     for (let left = ms; left > 0; left -= QUIET / 4) {
       clock.advance(Math.min(left, QUIET / 4));
-      for (let turn = 0; turn < 10; turn++) await nextTurn();
+      for (let turn = 0; turn < 10; turn++) await yieldToEventLoop();
     }
   };
 
@@ -32,7 +32,7 @@ describe('who was taken in while her own node was away', () => {
     refusal = undefined;
     isLeaving = false;
     isAsking = false;
-    homecoming = new Homecoming(
+    homecoming = new AccountFailback(
       {
         log: {
           onApplied: (listener) => {

@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
-import { Changes } from '../../../../../node/data/bulk/changes.js';
-import { SLICE_WEIGHT } from '../../../../../node/data/bulk/plan.js';
-import type { LogCourier } from '../../../../../node/network/homes/gathering.js';
-import { type HomeFollower, Homes } from '../../../../../node/network/homes/homes.js';
-import type { Holder, Holders } from '../../../../../node/network/replication/holders.js';
-import { hidOf } from '../../../../../protocol/account/records.js';
+import { BulkChanges } from '../../../../../node/data/bulk/changes.js';
+import { BULK_SLICE_WEIGHT_MAX } from '../../../../../node/data/bulk/plan.js';
+import { AccountHomeManager, type HomeChangeListener } from '../../../../../node/network/homes/homes.js';
+import type { AccountLogTransport } from '../../../../../node/network/homes/log-collector.js';
+import type { Holder, HolderList } from '../../../../../node/network/replication/holders.js';
+import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { drive, driveUntil } from '../../../../fixtures/node/network/drain/world.js';
 import {
@@ -27,7 +27,7 @@ afterEach(removeTestLogs);
 
 const never = new AbortController().signal;
 
-class FakeHolders implements Holders {
+class FakeHolders implements HolderList {
   readonly connected = new Set<string>();
   private readonly listeners = new Set<() => void>();
 
@@ -70,7 +70,7 @@ async function world() {
   const offered: string[] = [];
   const told: string[] = [];
   const state = { offerFails: false, followerFails: 0, isOwnClaim: false, flush: async (_signal: AbortSignal) => {} };
-  const courier: LogCourier = {
+  const courier: AccountLogTransport = {
     async pull(peer, account, signal, onVector) {
       if (hanging.has(peer)) {
         await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
@@ -87,7 +87,7 @@ async function world() {
       if (state.offerFails) throw new Error('not now');
     },
   };
-  const follower: HomeFollower = {
+  const follower: HomeChangeListener = {
     async adopted(account, view, from) {
       if (state.followerFails-- > 0) throw new Error('a full disk');
       told.push(`adopted ${account} from ${from ?? 'a merge'}, ${view.items(HISTORY).datasets.length} datasets`);
@@ -97,11 +97,11 @@ async function world() {
     },
   };
   const holders = new FakeHolders();
-  const changes = new Changes({
+  const changes = new BulkChanges({
     ...{ log: mine.log, store: mine.store, leases, clock, logger: silentLogger },
     ...{ whenHere: async () => {}, ids: { next: () => hex(0x9000) } },
   });
-  const homes = new Homes({
+  const homes = new AccountHomeManager({
     changes,
     self: 'me',
     isOwnClaim: () => state.isOwnClaim,
@@ -316,7 +316,9 @@ describe('a merge', () => {
   it('lets a large change end before the account is sealed, also when its request goes on with another', async () => {
     const { clock, mine, homes, changes } = await atHome();
     const write = (first: number) => {
-      const steps = Array.from({ length: 3 * SLICE_WEIGHT }, (_, at) => datasetCreated(hex(first + at), first + at));
+      const steps = Array.from({ length: 3 * BULK_SLICE_WEIGHT_MAX }, (_, at) =>
+        datasetCreated(hex(first + at), first + at),
+      );
       return changes.write(ACCOUNT, { name: 'making', steps: () => steps });
     };
     let sealed: Promise<void> | undefined;
@@ -325,7 +327,7 @@ describe('a merge', () => {
     });
     await write(0x1000);
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
-    expect((await write(0x2000)).itemIds(HISTORY, 'dataset')).toHaveLength(1 + 6 * SLICE_WEIGHT);
+    expect((await write(0x2000)).itemIds(HISTORY, 'dataset')).toHaveLength(1 + 6 * BULK_SLICE_WEIGHT_MAX);
     await drive(clock, sealed as Promise<void>);
     await expect(write(0x3000)).rejects.toMatchObject({ code: 'log/sealed' });
     await homes.stop();
@@ -471,7 +473,7 @@ describe('a node that comes back', () => {
     expect(homes.status(other)).toEqual({ at: 'here' });
   });
 
-  it.each<[string, (homes: Homes) => void]>([
+  it.each<[string, (homes: AccountHomeManager) => void]>([
     ['it is confirmed', (homes) => homes.confirm(ACCOUNT, 1)],
     ['the coordinator is away', (homes) => homes.endCheck()],
   ])('settles no numbers before %s: its new home may just be doing so the other way round', async (_case, goOn) => {
@@ -481,7 +483,7 @@ describe('a node that comes back', () => {
     await home.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
     await copy(home.log, mine.log);
     await driveUntil(clock, () => true);
-    const numbers = async () => (await mine.log.view(ACCOUNT)).items(HISTORY).datasets.map(hidOf).sort();
+    const numbers = async () => (await mine.log.view(ACCOUNT)).items(HISTORY).datasets.map(getHistoryItemNumber).sort();
     expect([await numbers(), told]).toEqual([[1, 1], []]);
     goOn(homes);
     await driveUntil(clock, () => told.length > 0);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Origins } from '../../../../../node/network/homes/origins.js';
-import { OriginCheck } from '../../../../../node/peers/origin-check.js';
+import { AccountOriginCache } from '../../../../../node/network/homes/origins.js';
+import { AccountOriginValidator } from '../../../../../node/peers/origin-check.js';
 import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../../protocol/trust/lease.js';
@@ -14,14 +14,14 @@ describe('who made an account', () => {
     const originsOn = (signer: NodeKey) => {
       const token = issueLease(signer, lease, 1);
       const leases = { current: () => ({ account: ACCOUNT, epoch: 5, token }) };
-      return new Origins({ leases, coordinator: () => coordinator.peerId });
+      return new AccountOriginCache({ leases, coordinator: () => coordinator.peerId });
     };
     expect(originsOn(coordinator).of(ACCOUNT)).toBe(maker.peerId);
     expect(originsOn(node).of(ACCOUNT)).toBeUndefined();
   });
 
   it('is known before a lease is held, once one was seen', () => {
-    const origins = new Origins({ leases: { current: () => undefined }, coordinator: () => undefined });
+    const origins = new AccountOriginCache({ leases: { current: () => undefined }, coordinator: () => undefined });
     expect(origins.of(ACCOUNT)).toBeUndefined();
     origins.note({ account: ACCOUNT, epoch: 5, node: 'n', origin: 'm', issuedAt: 1 });
     expect(origins.of(ACCOUNT)).toBe('m');
@@ -43,7 +43,7 @@ describe('entries of epoch 0 that a member pushes', () => {
         return { origin: 'maker' };
       },
     };
-    const check = new OriginCheck({ known: (account) => known.get(account), directory });
+    const check = new AccountOriginValidator({ known: (account) => known.get(account), directory });
     const by = (node: string) => check.whyNot('pusher', { account: ACCOUNT, node });
     expect(await by('maker')).toBeUndefined();
     expect(await by('stranger')).toContain('another node than made');
@@ -56,7 +56,7 @@ describe('entries of epoch 0 that a member pushes', () => {
 
   it('of an account that nobody has claimed are asked for again: whoever claims it decides', async () => {
     let claimed: { origin: string } | undefined;
-    const check = new OriginCheck({ known: () => undefined, directory: { byId: async () => claimed } });
+    const check = new AccountOriginValidator({ known: () => undefined, directory: { byId: async () => claimed } });
     const mine = () => check.whyNot('forger', { account: ACCOUNT, node: 'forger' });
     expect(await mine()).toBeUndefined();
     claimed = { origin: 'maker' };

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
-import { OtherHomes } from '../../../../../node/network/homes/other-homes.js';
+import { RemoteAccountReader } from '../../../../../node/network/homes/other-homes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 let owners: string[];
@@ -9,7 +9,7 @@ let pulled: string[];
 let questions: number;
 let sharing: string[];
 let answers: (account: string) => Promise<void>;
-let homes: OtherHomes;
+let homes: RemoteAccountReader;
 
 beforeEach(() => {
   clock = new ManualClock();
@@ -18,7 +18,7 @@ beforeEach(() => {
   owners = ['00000000000000a1', '00000000000000a2'];
   sharing = [];
   answers = async () => {};
-  homes = new OtherHomes({
+  homes = new RemoteAccountReader({
     self: 'here',
     directory: {
       byId: async (account) => ({ account, home: 'there' }) as DirectoryAccount,

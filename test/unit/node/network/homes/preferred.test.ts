@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import { Scene } from '../../../../sim/mends/scene.js';
+import { Scene } from '../../../../sim/mutations/scene.js';
 import { requestAt, Web } from '../../../../sim/web.js';
 import { World } from '../../../../sim/world.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Sealer } from '../../../../../node/accounts/auth/api-keys.js';
+import { SecretCipher } from '../../../../../node/accounts/auth/api-keys.js';
 import { KeyRing } from '../../../../../node/accounts/auth/key-ring.js';
 import {
   type NetworkRecord,
@@ -41,7 +41,7 @@ describe('what joining gave', () => {
 
 describe('the keys under which API keys are sealed', () => {
   const random = seededRandom(1);
-  const sealer = (byte: number) => new Sealer(Buffer.alloc(32, byte), { random });
+  const sealer = (byte: number) => new SecretCipher(Buffer.alloc(32, byte), { random });
 
   it('open what was sealed before joining, and let every other node open what is sealed afterwards', () => {
     const uppsala = new KeyRing(sealer(1), { random });

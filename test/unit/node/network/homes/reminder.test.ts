@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { type ReminderDeps, remindDirectory } from '../../../../../node/network/homes/reminder.js';
+import {
+  type DirectoryResyncDeps,
+  resyncRestoredDirectory,
+} from '../../../../../node/network/homes/directory-resync.js';
 import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 
@@ -7,7 +10,7 @@ import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js'
 function world(held: Record<string, number>, gone: Record<string, number> = {}) {
   const told: string[] = [];
   const lease = (account: string) => ({ account, epoch: held[account] ?? -1, token: `lease ${held[account]}` });
-  const deps: ReminderDeps = {
+  const deps: DirectoryResyncDeps = {
     self: 'me',
     leases: {
       accounts: () => Object.keys(held),
@@ -46,14 +49,14 @@ const listing = (all: Record<string, number>) =>
 describe('reminding a restored directory', () => {
   it('says nothing when it knows everything', async () => {
     const { deps, told } = world({ a: 3 });
-    await remindDirectory(deps, listing({ a: 3 }), false);
+    await resyncRestoredDirectory(deps, listing({ a: 3 }), false);
     expect(told).toEqual([]);
   });
 
   it('tells of accounts that it lacks or has under an older lease, and where others went', async () => {
     const { deps, told } = world({ a: 3, b: 9, c: 4, outdated: 2 }, { d: 8 });
     const listed = listing({ a: 3, b: 5, d: 7 });
-    await remindDirectory(deps, listed, false);
+    await resyncRestoredDirectory(deps, listed, false);
     expect(told).toEqual([
       'd went to other 8',
       'b@example.org lease 9',
@@ -71,7 +74,7 @@ describe('reminding a restored directory', () => {
 
   it('tells of all in a new term, and goes on past one whose address somebody else has', async () => {
     const { deps, told } = world({ taken: 1, a: 3 });
-    await remindDirectory(deps, listing({ a: 3 }), true);
+    await resyncRestoredDirectory(deps, listing({ a: 3 }), true);
     expect(told).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
   });
 });

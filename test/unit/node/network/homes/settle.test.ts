@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Merges } from '../../../../../node/network/homes/merges.js';
-import { settleHids } from '../../../../../node/network/homes/settle.js';
-import { hidOf } from '../../../../../protocol/account/records.js';
+import { resolveHidCollisions } from '../../../../../node/network/homes/hid-collisions.js';
+import { RemoteEntryMerger } from '../../../../../node/network/homes/merges.js';
+import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
@@ -21,7 +21,7 @@ afterEach(removeTestLogs);
 
 const open = (node: string) => openTestLog({ node, wrap: () => new MemoryStore() });
 const hids = async (test: Awaited<ReturnType<typeof open>>) =>
-  new Map((await test.log.view(ACCOUNT)).items(HISTORY).datasets.map((item) => [item.id, hidOf(item)]));
+  new Map((await test.log.view(ACCOUNT)).items(HISTORY).datasets.map((item) => [item.id, getHistoryItemNumber(item)]));
 
 describe('settling numbers', () => {
   it('ends every collision at once, changes nothing that is alone, and is the same on every node afterwards', async () => {
@@ -41,7 +41,7 @@ describe('settling numbers', () => {
         await copy(b.log, a.log);
         const before = await hids(a);
         const numbers = [...before.values()];
-        await a.log.append(ACCOUNT, (view) => settleHids(view, [HISTORY]));
+        await a.log.append(ACCOUNT, (view) => resolveHidCollisions(view, [HISTORY]));
         const after = await hids(a);
         expect(new Set(after.values()).size).toBe(before.size);
         for (const [id, hid] of before) {
@@ -49,7 +49,7 @@ describe('settling numbers', () => {
         }
         // Every number that was there is still somebody's.
         expect([...new Set(numbers)].every((hid) => [...after.values()].includes(hid))).toBe(true);
-        expect(settleHids(await a.log.view(ACCOUNT), [HISTORY])).toEqual([]);
+        expect(resolveHidCollisions(await a.log.view(ACCOUNT), [HISTORY])).toEqual([]);
         await copy(a.log, b.log);
         expect(await hids(b)).toEqual(after);
         await removeTestLogs();
@@ -65,7 +65,7 @@ describe('settling numbers', () => {
       datasetCreated('00000000000000a1', 1, { createdAt: 20 }),
       datasetCreated('ffffffffffffffff', 1, { createdAt: 10 }),
     ]);
-    await test.log.append(ACCOUNT, (view) => settleHids(view, [HISTORY]));
+    await test.log.append(ACCOUNT, (view) => resolveHidCollisions(view, [HISTORY]));
     expect(Object.fromEntries(await hids(test))).toEqual({ ffffffffffffffff: 1, '00000000000000a1': 2 });
   });
 });
@@ -76,7 +76,7 @@ describe('merging what was made during a partition', () => {
     const test = await open('a');
     let told = () => {};
     let left = 0;
-    const merges = new Merges({
+    const merges = new RemoteEntryMerger({
       log: test.log,
       isHere: () => true,
       onMerged: async () => told(),
@@ -118,12 +118,12 @@ describe('merging what was made during a partition', () => {
           const other = await open(`b${index}`);
           await other.log.append(ACCOUNT, () => drafts(index + 1, items));
           // A home that was cut off has settled what it saw, too.
-          await other.log.append(ACCOUNT, (view) => settleHids(view, [HISTORY]));
+          await other.log.append(ACCOUNT, (view) => resolveHidCollisions(view, [HISTORY]));
           others.push(other);
         }
         let screen = await hids(a);
         for (const other of others) {
-          const merges = new Merges({
+          const merges = new RemoteEntryMerger({
             log: a.log,
             isHere: () => false,
             onMerged: async () => {},
@@ -145,8 +145,8 @@ describe('merging what was made during a partition', () => {
           for (const [id, hid] of screen) expect(after.get(id)).toBe(hid);
           expect(new Set(after.values()).size).toBe(after.size);
           const view = await a.log.view(ACCOUNT);
-          expect(settleHids(view, [HISTORY], came.items)).toEqual([]);
-          expect(settleHids(view, [HISTORY])).toEqual([]);
+          expect(resolveHidCollisions(view, [HISTORY], came.items)).toEqual([]);
+          expect(resolveHidCollisions(view, [HISTORY])).toEqual([]);
           screen = after;
         }
         expect(screen.size).toBe(unique.length + sides.flat().length);

@@ -1,7 +1,7 @@
 /** Somebody who worked as a visitor at one node, and has an account at home at another. */
 import { afterEach, expect, it } from 'vitest';
+import { AnonymousUsers } from '../../../../../node/accounts/anonymous-users.js';
 import type { Session } from '../../../../../node/accounts/auth/session.js';
-import { Visitors } from '../../../../../node/accounts/visitors.js';
 import { AccountCalls } from '../../../../../node/peers/account-calls.js';
 import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -12,7 +12,7 @@ const VISITOR = '00000000000000d1';
 const DAY_MS = 24 * 3_600_000;
 
 let world: World;
-const started: Visitors[] = [];
+const started: AnonymousUsers[] = [];
 let daysLater = 0;
 const clock: Clock = { ...systemClock, now: () => systemClock.now() + daysLater * DAY_MS };
 
@@ -21,9 +21,9 @@ afterEach(async () => {
   await world.end();
 });
 
-async function visitorsAt(node: TestNode, home: () => string | undefined): Promise<Visitors> {
+async function visitorsAt(node: TestNode, home: () => string | undefined): Promise<AnonymousUsers> {
   const { log: accountLog, leases, host, lanes } = node;
-  const visitors = new Visitors({
+  const visitors = new AnonymousUsers({
     ...{ store: new MemoryStore(), accountLog, leases, clock, log: silentLogger, ids: { next: () => VISITOR } },
     ...{ mayCome: () => true, mayStay: () => true, onCome: () => {}, elsewhere: () => calls },
   });

@@ -1,19 +1,19 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Waiting, type WaitingChanges } from '../../../../../node/network/homes/waiting.js';
+import { type StrandedChanges, StrandedChangesTracker } from '../../../../../node/network/homes/stranded-changes.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const ANNA = '00000000000000a1';
-const AT_UPPSALA: WaitingChanges = { name: 'Uppsala', changes: 2, things: undefined };
-let waiting: Waiting | undefined;
+const AT_UPPSALA: StrandedChanges = { name: 'Uppsala', changes: 2, things: undefined };
+let waiting: StrandedChangesTracker | undefined;
 
 afterEach(() => waiting?.stop());
 
-async function asked(answers: (WaitingChanges[] | Error)[]) {
+async function asked(answers: (StrandedChanges[] | Error)[]) {
   const clock = new ManualClock();
   const came: string[] = [];
   let asks = 0;
-  waiting = new Waiting({
+  waiting = new StrandedChangesTracker({
     ask: async () => {
       asks += 1;
       const answer = answers.shift() ?? [];

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Allowance } from '../../../../../node/network/replication/allowance.js';
 import { BlobFinder } from '../../../../../node/network/replication/blob-finder.js';
-import { Background } from '../../../../../protocol/runtime/lifecycle.js';
+import { ReplicationRateLimiter } from '../../../../../node/network/replication/rate-limiter.js';
+import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { evenRandom } from '../../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -15,7 +15,7 @@ describe('blobs of an account that came here', () => {
   let unwanted: Set<string>;
   let confirmed: string[];
   let found: string[];
-  let background: Background;
+  let background: BackgroundTasks;
   let finder: BlobFinder;
 
   const turns = async () => {
@@ -44,7 +44,7 @@ describe('blobs of an account that came here', () => {
     unwanted = new Set();
     confirmed = [];
     found = [];
-    background = new Background({ log: silentLogger });
+    background = new BackgroundTasks({ log: silentLogger });
     finder = new BlobFinder(
       {
         blobs: { has: (blob) => here.has(blob) },
@@ -59,7 +59,7 @@ describe('blobs of an account that came here', () => {
         random: evenRandom,
         logger: silentLogger,
         background,
-        allowance: new Allowance(clock, {}),
+        allowance: new ReplicationRateLimiter(clock, {}),
         isWanted: (blob) => !unwanted.has(blob),
         onFound: (blobs) => found.push(...blobs),
       },

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { bringAway } from '../../../../../node/network/replication/bring-away.js';
+import { flushToPeers } from '../../../../../node/network/replication/flush-to-peers.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { drive } from '../../../../fixtures/node/network/drain/world.js';
@@ -20,7 +20,7 @@ function world() {
   const replication = { onlyHere: () => state.left };
   const begun = clock.now();
   const leave = (signal = new AbortController().signal) =>
-    bringAway(
+    flushToPeers(
       {
         replication,
         ledger,

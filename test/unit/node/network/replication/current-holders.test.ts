@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { CurrentHolders } from '../../../../../node/network/replication/current-holders.js';
+import { SwitchableHolderList } from '../../../../../node/network/replication/current-holders.js';
 import { FakeHolder, FakeHolders } from './lanes.js';
 
 it('the holders are nobody while the node is alone, and tell who listens when that changes', () => {
-  const current = new CurrentHolders();
+  const current = new SwitchableHolderList();
   let told = 0;
   const release = current.onChange(() => told++);
   expect(current.list()).toEqual([]);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { HOURS, isWithin } from '../../../../../node/network/replication/hours.js';
+import { isWithinTimeWindow, TIME_WINDOW_PATTERN } from '../../../../../node/network/replication/hours.js';
 
 it.each([
   ['22:00-06:00', '21:59', false],
@@ -10,10 +10,10 @@ it.each([
   ['08:30-09:00', '08:45', true],
   ['07:00-07:00', '12:00', true],
 ])('the hours %s at %s: %s', (hours, time, expected) => {
-  expect(HOURS.test(hours)).toBe(true);
-  expect(isWithin(hours, new Date(`2026-12-23T${time}:00`))).toBe(expected);
+  expect(TIME_WINDOW_PATTERN.test(hours)).toBe(true);
+  expect(isWithinTimeWindow(hours, new Date(`2026-12-23T${time}:00`))).toBe(expected);
 });
 
 it.each(['24:00-06:00', '22-6', '22:00', '22:00-06:60'])('%s are no hours', (text) => {
-  expect(HOURS.test(text)).toBe(false);
+  expect(TIME_WINDOW_PATTERN.test(text)).toBe(false);
 });

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
-import { Inventories, nextTurnAt } from '../../../../../node/network/replication/inventories.js';
+import { getNextScheduledSlot, HolderCopyAuditor } from '../../../../../node/network/replication/inventories.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
@@ -33,7 +33,7 @@ async function world(held: Record<string, string[]>) {
   const lane = new FakeLanes(holders);
   const deps = { store, ledger, lane, holders, clock, logger };
   const start = async () => {
-    const inventories = new Inventories(deps, { self: 'self', intervalMs: DAY_MS });
+    const inventories = new HolderCopyAuditor(deps, { self: 'self', intervalMs: DAY_MS });
     await inventories.start();
     running.push(inventories);
     return inventories;
@@ -56,7 +56,9 @@ describe('inventories', () => {
   });
 
   it('have their times spread over the day', () => {
-    const hours = Array.from({ length: 1000 }, (_, n) => Math.floor(nextTurnAt(`peer ${n}`, 0, DAY_MS) / HOUR_MS));
+    const hours = Array.from({ length: 1000 }, (_, n) =>
+      Math.floor(getNextScheduledSlot(`peer ${n}`, 0, DAY_MS) / HOUR_MS),
+    );
     expect([new Set(hours).size, Math.max(...hours)]).toEqual([24, 23]);
   });
 

@@ -1,13 +1,13 @@
 /** Holders that keep what they are sent in memory, and lanes to them that a test can disturb. */
 import type {
-  BlobLane,
+  AccountLogPushChannel,
   BlobPushResult,
+  BlobTransferChannel,
   Holder,
-  Holders,
-  LogLane,
+  HolderList,
+  JournalPushChannel,
   LogPush,
-  Pacer,
-  SegmentLane,
+  TransferRateLimiter,
 } from '../../../../../node/network/replication/holders.js';
 
 export class FakeHolder {
@@ -39,7 +39,7 @@ export class FakeHolder {
   }
 }
 
-export class FakeHolders implements Holders {
+export class FakeHolders implements HolderList {
   readonly domain = 'own';
   private readonly listeners = new Set<() => void>();
 
@@ -63,7 +63,7 @@ export class FakeHolders implements Holders {
   }
 }
 
-export class FakeLanes implements BlobLane, LogLane, SegmentLane {
+export class FakeLanes implements BlobTransferChannel, JournalPushChannel, AccountLogPushChannel {
   readonly sent: { peer: string; blobs: readonly string[] }[] = [];
   readonly asked: { peer: string; blobs: readonly string[] }[] = [];
   readonly pushed: { peer: string; push: LogPush }[] = [];
@@ -76,7 +76,12 @@ export class FakeLanes implements BlobLane, LogLane, SegmentLane {
 
   constructor(private readonly holders: FakeHolders) {}
 
-  async send(peer: string, blobs: readonly string[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult> {
+  async send(
+    peer: string,
+    blobs: readonly string[],
+    signal: AbortSignal,
+    pace?: TransferRateLimiter,
+  ): Promise<BlobPushResult> {
     this.sent.push({ peer, blobs });
     const holder = await this.reach(peer, signal);
     const result: BlobPushResult = { storeId: holder.storeId, confirmed: [], refused: [] };

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { domainsOf, Ledger } from '../../../../../node/network/replication/ledger.js';
+import { getConfirmedFailureDomains, Ledger } from '../../../../../node/network/replication/ledger.js';
 import type { StoreOp } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -62,7 +62,7 @@ async function copiesIn(ledger: Ledger): Promise<Copies> {
 
 /** What a plain walk over every blob says. */
 async function expectCounted(ledger: Ledger, now: number): Promise<void> {
-  const tracked = new Map<string, Parameters<typeof domainsOf>[0]>();
+  const tracked = new Map<string, Parameters<typeof getConfirmedFailureDomains>[0]>();
   for await (const [id, one] of ledger.tracked()) tracked.set(id, one);
   for (const domainOf of views) {
     for (const copies of [1, 2, 3]) {
@@ -72,7 +72,7 @@ async function expectCounted(ledger: Ledger, now: number): Promise<void> {
       ];
       const lacking: string[] = [];
       for (const [id, one] of tracked) {
-        const side = domainsOf(one, domainOf).size >= copies ? safe : atRisk;
+        const side = getConfirmedFailureDomains(one, domainOf).size >= copies ? safe : atRisk;
         side.blobs += 1;
         side.bytes += one.size;
         if (side === safe) continue;

@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { servingDomains } from '../../../../../node/network/replication/holders.js';
-import { nextPush } from '../../../../../node/network/replication/journal-push.js';
+import { createServingDomainLookup } from '../../../../../node/network/replication/holders.js';
+import { buildNextJournalPush } from '../../../../../node/network/replication/journal-push.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { LogReplicator } from '../../../../../node/network/replication/log-replicator.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { LIMITS } from '../../../../../protocol/wire/limits.js';
-import { encode } from '../../../../../protocol/wire/rpc.js';
+import { PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
+import { encodeJsonMessage } from '../../../../../protocol/wire/rpc.js';
 import { drive, driveUntil, evenRandom } from '../../../../fixtures/node/network/drain/world.js';
 import {
   ACCOUNT,
@@ -88,7 +88,7 @@ describe('sending the journal', () => {
     holders.of(replicator.partners()[0] as string).connected = false;
     holders.changed();
     await driveUntil(clock, () => sisters.every(({ peer }) => position(peer) === 1));
-    expect(ledger.safeLogPosition(mine.log.writer, 1, servingDomains(holders))).toBe(0);
+    expect(ledger.safeLogPosition(mine.log.writer, 1, createServingDomainLookup(holders))).toBe(0);
     await replicator.stop();
   });
 
@@ -119,14 +119,14 @@ describe('sending the journal', () => {
       await Promise.all(accounts.map((account) => mine.log.append(account, () => [draft])));
     }
     let [reading, most] = [0, 0];
-    const log: Parameters<typeof nextPush>[0] = {
+    const log: Parameters<typeof buildNextJournalPush>[0] = {
       journal: (...asked) => mine.log.journal(...asked),
       read: (...asked) => {
         most = Math.max(most, ++reading);
         return mine.log.read(...asked).finally(() => reading--);
       },
     };
-    expect((await nextPush(log, mine.log.writer, 0))?.through).toBe(900);
+    expect((await buildNextJournalPush(log, mine.log.writer, 0))?.through).toBe(900);
     expect(most).toBe(300);
   });
 
@@ -134,10 +134,10 @@ describe('sending the journal', () => {
     const { mine } = await world();
     const drafts = [1, 2, 3].map((hid) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(3000) }));
     await Promise.all(Array.from({ length: 300 }, (_, number) => mine.log.append(hex(0x1000 + number), () => drafts)));
-    const first = await nextPush(mine.log, mine.log.writer, 0);
+    const first = await buildNextJournalPush(mine.log, mine.log.writer, 0);
     expect(first?.runs.flatMap(({ entries }) => entries)).toHaveLength(first?.through ?? 0);
     expect(first?.through).toBeLessThan(900);
-    expect((await nextPush(mine.log, mine.log.writer, first?.through ?? 0))?.through).toBe(900);
+    expect((await buildNextJournalPush(mine.log, mine.log.writer, first?.through ?? 0))?.through).toBe(900);
   });
 
   it('gets through a line that is too slow for a full push', async () => {
@@ -166,7 +166,9 @@ describe('sending the journal', () => {
         ...run,
         entries: run.entries.map((one) => Buffer.from(one).toString('base64')),
       }));
-      expect(encode({ call: 'push', body: { ...push, runs } }).byteLength).toBeLessThan(LIMITS.log.messageBytesMax);
+      expect(encodeJsonMessage({ call: 'push', body: { ...push, runs } }).byteLength).toBeLessThan(
+        PROTOCOL_LIMITS.log.messageBytesMax,
+      );
       const entries = push.runs.reduce((sum, run) => sum + run.entries.length, 0);
       expect(entries).toBeGreaterThanOrEqual(push.through - push.after);
       expect(push.runs.length).toBeLessThanOrEqual(512);

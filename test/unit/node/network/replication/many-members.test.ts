@@ -1,11 +1,11 @@
 /** What must not grow with the network, tried with some hundred members. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { isHeldElsewhere } from '../../../../../node/network/replication/blob-finder.js';
+import { isBlobHeldByAnyPeer } from '../../../../../node/network/replication/blob-finder.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
-import { HolderWatch } from '../../../../../node/network/replication/holder-watch.js';
-import { servingDomains, withoutAway } from '../../../../../node/network/replication/holders.js';
+import { HolderAbsenceMonitor } from '../../../../../node/network/replication/holder-watch.js';
+import { createServingDomainLookup, excludeOfflineHolders } from '../../../../../node/network/replication/holders.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
-import { likelyHolders } from '../../../../../node/network/replication/placement.js';
+import { rankLikelyHolders } from '../../../../../node/network/replication/placement.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
 import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -29,7 +29,7 @@ async function world() {
     liveness: (peer: string) => (all.of(peer).connected ? ('alive' as const) : ('dead' as const)),
     status: () => undefined,
   });
-  const holders = new HolderWatch({ peers, clock, log: logger }, { graceMs: 60_000 });
+  const holders = new HolderAbsenceMonitor({ peers, clock, log: logger }, { graceMs: 60_000 });
   const lane = new FakeLanes(all);
   const replicator = new BlobReplicator(
     { blobs: { has: () => true }, ledger, lane, holders, clock, random, logger },
@@ -38,7 +38,7 @@ async function world() {
   for (const part of [holders, replicator]) await part.start();
   running.push(replicator, holders);
   const track = (blobs: string[]) => ledger.track(blobs.map((blob) => ({ blob, size: 10 })));
-  const atRisk = () => ledger.count(2, servingDomains(holders)).atRisk.blobs;
+  const atRisk = () => ledger.count(2, createServingDomainLookup(holders)).atRisk.blobs;
   const pass = (ms: number, end = clock.monotonic() + ms) => driveUntil(clock, () => clock.monotonic() >= end, 1000);
   return { clock, ledger, nodes, peers, holders, lane, replicator, track, atRisk, pass };
 }
@@ -55,8 +55,8 @@ describe('with many members', () => {
     const get = vi.spyOn(peers, 'get');
     await pass(10_000);
     expect(get.mock.calls.length).toBeLessThanOrEqual(11);
-    for (const some of [holders, withoutAway(holders)]) {
-      expect(['node 1', 'node 2'].map(servingDomains(some))).toEqual([undefined, 'node 2']);
+    for (const some of [holders, excludeOfflineHolders(holders)]) {
+      expect(['node 1', 'node 2'].map(createServingDomainLookup(some))).toEqual([undefined, 'node 2']);
     }
     expect(list).not.toHaveBeenCalled();
     await driveUntil(clock, () => holders.missing()[0]?.repairInMs === 0, 1000);
@@ -69,7 +69,7 @@ describe('a new home among many members', () => {
     const blobs = names(20);
     for (const blob of blobs) {
       peers.of('repo').blobs.add(blob);
-      for (const { peer } of likelyHolders(blob, peers.list(), 1)) peers.of(peer).blobs.add(blob);
+      for (const { peer } of rankLikelyHolders(blob, peers.list(), 1)) peers.of(peer).blobs.add(blob);
     }
     replicator.survey(blobs);
     await track(blobs);
@@ -78,7 +78,7 @@ describe('a new home among many members', () => {
     expect(lane.asked.flatMap((one) => one.blobs)).toHaveLength(20 * 17);
     peers.of('repo').blobs.clear();
     const { signal } = new AbortController();
-    for (const blob of blobs) expect(await isHeldElsewhere({ lane, holders, clock }, blob, signal)).toBe(true);
+    for (const blob of blobs) expect(await isBlobHeldByAnyPeer({ lane, holders, clock }, blob, signal)).toBe(true);
   });
 });
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Holder } from '../../../../../node/network/replication/holders.js';
-import { type PlacementRequest, place } from '../../../../../node/network/replication/placement.js';
+import { chooseHolders, type PlacementRequest } from '../../../../../node/network/replication/placement.js';
 
 const holder = (peer: string, change: Partial<Holder> = {}): Holder => ({
   peer,
@@ -38,12 +38,12 @@ const anyHolders = fc.uniqueArray(anyHolder, { selector: ({ peer }) => peer, max
 describe('placement', () => {
   it('prefers the repository, and does not require it', () => {
     const repository = holder('repo', { kind: 'repository' });
-    expect(peers(place(request(), [holder('a'), repository, holder('b')]).chosen)[0]).toBe('repo');
-    expect(place(request(), [holder('a'), holder('b')]).missing).toBe(0);
+    expect(peers(chooseHolders(request(), [holder('a'), repository, holder('b')]).chosen)[0]).toBe('repo');
+    expect(chooseHolders(request(), [holder('a'), holder('b')]).missing).toBe(0);
   });
 
   it('says why each candidate was passed over', () => {
-    const { passedOver, missing } = place(request({ maySendTo: ['a'] }), [
+    const { passedOver, missing } = chooseHolders(request({ maySendTo: ['a'] }), [
       holder('x', { serving: false }),
       holder('y', { connected: false }),
       holder('z', { freeBytes: 1 }),
@@ -67,7 +67,7 @@ describe('placement', () => {
         fc.integer({ min: 1, max: 4 }),
         fc.subarray(['a', 'b', 'c']),
         (holders, copies, placed) => {
-          const { chosen, missing } = place(
+          const { chosen, missing } = chooseHolders(
             request({ copies, placedDomains: new Set(placed), sizeBytes: 50 }),
             holders,
           );
@@ -91,15 +91,15 @@ describe('placement', () => {
           connected: true,
           freeBytes: 100,
         }));
-        const before = peers(place(request({ key, copies: 1 }), all).chosen);
-        expect(peers(place(request({ key, copies: 1 }), [...all].reverse()).chosen)).toEqual(before);
+        const before = peers(chooseHolders(request({ key, copies: 1 }), all).chosen);
+        expect(peers(chooseHolders(request({ key, copies: 1 }), [...all].reverse()).chosen)).toEqual(before);
         const without = all.filter(({ peer }) => peer !== before[0]);
         const loser = without[0];
         // Removing one that was not chosen changes nothing.
         if (loser)
           expect(
             peers(
-              place(
+              chooseHolders(
                 request({ key, copies: 1 }),
                 all.filter((one) => one !== loser),
               ).chosen,
@@ -113,7 +113,7 @@ describe('placement', () => {
     const counts = { big: 0, small: 0 };
     const holders = [holder('big', { capacityBytes: 3000 }), holder('small')];
     for (let index = 0; index < 4000; index++) {
-      const [chosen] = peers(place(request({ key: `blob-${index}`, copies: 1 }), holders).chosen);
+      const [chosen] = peers(chooseHolders(request({ key: `blob-${index}`, copies: 1 }), holders).chosen);
       counts[chosen as keyof typeof counts] += 1;
     }
     expect(counts.big / counts.small).toBeGreaterThan(2.6);

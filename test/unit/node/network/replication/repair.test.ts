@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { BlobReplicator, type BlobReplicatorOptions } from '../../../../../node/network/replication/blob-replicator.js';
-import { HolderWatch } from '../../../../../node/network/replication/holder-watch.js';
-import { servingDomains } from '../../../../../node/network/replication/holders.js';
+import { HolderAbsenceMonitor } from '../../../../../node/network/replication/holder-watch.js';
+import { createServingDomainLookup } from '../../../../../node/network/replication/holders.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -34,7 +34,7 @@ async function world(held: Record<string, string>, options: Partial<BlobReplicat
     liveness: (peer: string) => (all.of(peer).connected ? ('alive' as const) : ('dead' as const)),
     status: (peer: string) => said.get(peer),
   });
-  const holders = new HolderWatch({ peers, clock, log: logger }, { graceMs: GRACE_MS });
+  const holders = new HolderAbsenceMonitor({ peers, clock, log: logger }, { graceMs: GRACE_MS });
   const lane = Object.assign(new FakeLanes(all), { blobBytes: BYTES });
   const blobs = { has: (blob: string) => !blob.startsWith('far') || lane.fetched.includes(blob) };
   const users = { areAsking: true };
@@ -55,7 +55,8 @@ async function world(held: Record<string, string>, options: Partial<BlobReplicat
     return clock.monotonic() - begun;
   };
   const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
-  const atRisk = (copies = options.copies ?? 2) => ledger.count(copies, servingDomains(holders)).atRisk.blobs;
+  const atRisk = (copies = options.copies ?? 2) =>
+    ledger.count(copies, createServingDomainLookup(holders)).atRisk.blobs;
   return { clock, ledger, all, said, lane, replicator, users, connect, until, pass, atRisk };
 }
 

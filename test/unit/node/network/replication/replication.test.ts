@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
-import { blobsNamedBy, Replication } from '../../../../../node/network/replication/replication.js';
-import { blobsNeededBy } from '../../../../../protocol/account/records.js';
+import { DurabilityTracker, getReferencedBlobs } from '../../../../../node/network/replication/replication.js';
+import { listNeededBlobs } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { driveUntil } from '../../../../fixtures/node/network/drain/world.js';
 import {
@@ -46,7 +46,7 @@ async function world() {
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b')]);
   const foreign = { atRisk: 3, isSafe: true, uploadsLeft: 0 };
   const make = (tracked = ledger, log = mine.log) =>
-    new Replication(
+    new DurabilityTracker(
       {
         log,
         ledger: tracked,
@@ -256,7 +256,7 @@ describe('replication', () => {
     ]);
     await copy(former.log, mine.log);
     const view = await mine.log.view(ACCOUNT);
-    const fresh = async () => (await collect(replication.adopt(blobsNeededBy(view)))).flat().sort();
+    const fresh = async () => (await collect(replication.adopt(listNeededBlobs(view)))).flat().sort();
     expect(await fresh()).toEqual(['x', 'y', 'z']);
     expect(await fresh()).toEqual([]);
   });
@@ -272,20 +272,25 @@ describe('replication', () => {
       jobEnded(job, { stdoutBlob: 'x', stderrBlob: 'y' }),
     ]);
     await copy(former.log, mine.log);
-    await collect(replication.adopt(blobsNeededBy(await mine.log.view(ACCOUNT))));
+    await collect(replication.adopt(listNeededBlobs(await mine.log.view(ACCOUNT))));
     expect([...(await ledger.find(['x', 'y'])).values()].map(({ size }) => size)).toEqual([7, 10]);
   });
 
   it('knows every place in which an entry names a blob', () => {
     const files = content('x').content;
-    expect(blobsNamedBy({ type: 'dataset.created', payload: { content: files } })).toEqual([{ blob: 'x', size: 10 }]);
+    expect(getReferencedBlobs({ type: 'dataset.created', payload: { content: files } })).toEqual([
+      { blob: 'x', size: 10 },
+    ]);
     expect(
-      blobsNamedBy({ type: 'job.outcome', payload: { outputs: { out: files }, stdoutBlob: 'o', stderrBlob: 'e' } }),
+      getReferencedBlobs({
+        type: 'job.outcome',
+        payload: { outputs: { out: files }, stdoutBlob: 'o', stderrBlob: 'e' },
+      }),
     ).toEqual([
       { blob: 'x', size: 10 },
       { blob: 'o', size: undefined },
       { blob: 'e', size: undefined },
     ]);
-    expect(blobsNamedBy({ type: 'history.updated', payload: { name: 'x' } })).toEqual([]);
+    expect(getReferencedBlobs({ type: 'history.updated', payload: { name: 'x' } })).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
-import { RestoredHolders } from '../../../../../node/network/replication/restored-holders.js';
+import { RestoredHolderDetector } from '../../../../../node/network/replication/restored-holders.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -16,7 +16,7 @@ it('what a holder confirmed before it was restored counts no longer, and what th
   await ledger.confirmLog('writer', 'restored', 7, 'old');
   let tell: () => void = () => {};
   const statuses = [{ peerId: 'restored', storeId: 'old' }, { peerId: 'other', storeId: 'same' }, { peerId: 'older' }];
-  const holders = new RestoredHolders({
+  const holders = new RestoredHolderDetector({
     holders: {
       statuses: () => statuses,
       onChange: (listener) => {

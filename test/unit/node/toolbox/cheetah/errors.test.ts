@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { compileExpression, compileTemplate } from '../../../../../node/toolbox/cheetah/template.js';
-import { Float, type Value } from '../../../../../node/toolbox/cheetah/values.js';
+import { Float, type PyValue } from '../../../../../node/toolbox/cheetah/values.js';
 import {
   faultOf,
   fromJson,
@@ -145,7 +145,7 @@ describe('what goes wrong while rendering names the place, the exception and the
 });
 
 describe('an expression over bare names', () => {
-  const given = new Map<string, Value>([
+  const given = new Map<string, PyValue>([
     ['mode', 'full'],
     ['type', 'x'],
     ['cond', fromJson({ sel: 'yes', inner: { n: 3 } })],

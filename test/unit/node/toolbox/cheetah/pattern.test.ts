@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import {
-  BoundedPattern,
-  Effort,
-  PatternExhausted,
-  PatternRefused,
+  InvalidPatternError,
+  PatternStepLimitError,
+  StepBudget,
+  StepLimitedRegex,
 } from '../../../../../node/toolbox/cheetah/pattern.js';
-import { Input } from '../../../../../node/toolbox/cheetah/regex-machine.js';
-import { compileRegex, programOf } from '../../../../../node/toolbox/cheetah/regex-program.js';
-import { FLAGS } from '../../../../../node/toolbox/cheetah/regex-syntax.js';
+import { RegexInput } from '../../../../../node/toolbox/cheetah/regex-machine.js';
+import { compileRegex, compileRegexCached } from '../../../../../node/toolbox/cheetah/regex-program.js';
+import { REGEX_FLAGS } from '../../../../../node/toolbox/cheetah/regex-syntax.js';
 
 const match = (pattern: string, text: string, steps = 10_000) =>
-  new BoundedPattern(pattern).match(text, new Effort(steps));
+  new StepLimitedRegex(pattern).match(text, new StepBudget(steps));
 const found = (pattern: string, text: string, steps = 10_000) =>
-  new BoundedPattern(pattern).isIn(new Input(text), new Effort(steps));
+  new StepLimitedRegex(pattern).isIn(new RegexInput(text), new StepBudget(steps));
 
 describe('a pattern outside a template', () => {
   it('matches from the beginning and tells its named groups', () => {
@@ -25,46 +25,48 @@ describe('a pattern outside a template', () => {
 
   it('is refused with a reason when it is none, or is far too long', () => {
     for (const pattern of ['(', '*a', '[b-a]', '(?P<a>x)(?P<a>y)', 'a'.repeat(20_001)]) {
-      expect(() => new BoundedPattern(pattern)).toThrow(PatternRefused);
+      expect(() => new StepLimitedRegex(pattern)).toThrow(InvalidPatternError);
     }
   });
 
   it.each(['^(\\w+,?)+$', '(a|aa)+$', '(.*)*x', '(?:a*)*b', '(?:a|a)*b'])('%s ends at its steps', (pattern) => {
-    expect(() => match(pattern, `${'a'.repeat(60)}!`)).toThrow(PatternExhausted);
+    expect(() => match(pattern, `${'a'.repeat(60)}!`)).toThrow(PatternStepLimitError);
   });
 
   it('is counted in what it is a part of, short texts as well', () => {
-    const whole = new Effort(10);
-    const pattern = new BoundedPattern('a');
-    for (let i = 0; i < 10; i++) pattern.match('a', new Effort(5, whole));
+    const whole = new StepBudget(10);
+    const pattern = new StepLimitedRegex('a');
+    for (let i = 0; i < 10; i++) pattern.match('a', new StepBudget(5, whole));
     expect(whole.left).toBe(0);
-    expect(new Effort(5, whole).left).toBe(0);
-    expect(() => pattern.match('a', new Effort(5, whole))).toThrow(PatternExhausted);
+    expect(new StepBudget(5, whole).left).toBe(0);
+    expect(() => pattern.match('a', new StepBudget(5, whole))).toThrow(PatternStepLimitError);
   });
 });
 
 describe('a program', () => {
   it('is made once for a pattern and its flags, and still the right one after many others', () => {
-    const first = programOf('a+', 0);
-    expect(programOf('a+', 0)).toBe(first);
-    expect(programOf('a+', FLAGS.I)).not.toBe(first);
-    for (let i = 0; i < 1000; i++) programOf(`${i}`, 0);
-    expect(programOf('a+', 0)).not.toBe(first);
-    expect(programOf('a+', 0).steps.map(({ op }) => op)).toEqual(first.steps.map(({ op }) => op));
+    const first = compileRegexCached('a+', 0);
+    expect(compileRegexCached('a+', 0)).toBe(first);
+    expect(compileRegexCached('a+', REGEX_FLAGS.I)).not.toBe(first);
+    for (let i = 0; i < 1000; i++) compileRegexCached(`${i}`, 0);
+    expect(compileRegexCached('a+', 0)).not.toBe(first);
+    expect(compileRegexCached('a+', 0).steps.map(({ op }) => op)).toEqual(first.steps.map(({ op }) => op));
   });
 
   it.each([
     ['long', (i: number) => `[${String(i).repeat(9_000)}]`],
     ['large', (i: number) => `(?:${i}){5000}`],
   ])('is not kept beside many %s ones', (_, pattern) => {
-    const first = programOf('b+', 0);
-    for (let i = 10; i < 65; i++) programOf(pattern(i), 0);
-    expect(programOf('b+', 0)).not.toBe(first);
+    const first = compileRegexCached('b+', 0);
+    for (let i = 10; i < 65; i++) compileRegexCached(pattern(i), 0);
+    expect(compileRegexCached('b+', 0)).not.toBe(first);
   });
 
   it('of a pattern outside a template is kept as well, for the next job', () => {
-    expect(Object.values(new BoundedPattern('x(?P<name>y)'))).toContain(programOf('x(?P<name>y)', 0));
-    expect(Object.values(new BoundedPattern('xy', { ignoreCase: true }))).toContain(programOf('xy', FLAGS.I));
+    expect(Object.values(new StepLimitedRegex('x(?P<name>y)'))).toContain(compileRegexCached('x(?P<name>y)', 0));
+    expect(Object.values(new StepLimitedRegex('xy', { ignoreCase: true }))).toContain(
+      compileRegexCached('xy', REGEX_FLAGS.I),
+    );
   });
 });
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { compileTemplate } from '../../../../../node/toolbox/cheetah/template.js';
-import { Callable, TemplateObject, type Value } from '../../../../../node/toolbox/cheetah/values.js';
+import { Callable, type PyValue, TemplateObject } from '../../../../../node/toolbox/cheetah/values.js';
 import { faultOf, namesOf, place, render, tableNames } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 class Secretive extends TemplateObject {
@@ -10,12 +10,12 @@ class Secretive extends TemplateObject {
   text(): string {
     return 'secretive';
   }
-  attribute(name: string): Value | undefined {
+  attribute(name: string): PyValue | undefined {
     if (name === 'shown') return 'yes';
     return name === 'is_of_type' ? new Callable('is_of_type', ({ positional: [type] }) => type === 'bam') : undefined;
   }
 }
-const names = new Map<string, Value>([['o', new Secretive()], ...namesOf(tableNames)]);
+const names = new Map<string, PyValue>([['o', new Secretive()], ...namesOf(tableNames)]);
 
 describe('nothing but the given names can be reached', () => {
   it.each([
@@ -111,30 +111,30 @@ describe('values of the node', () => {
     readonly typeName = 'InputValueWrapper';
     constructor(
       private readonly shown: string,
-      private readonly held: Value,
+      private readonly held: PyValue,
     ) {
       super();
     }
     text(): string {
       return this.shown;
     }
-    override plain(other?: Value): Value {
+    override plain(other?: PyValue): PyValue {
       return typeof other === 'string' ? this.shown : this.held;
     }
     override truth(): boolean {
       return this.held !== false;
     }
-    override iterate(): Value[] | undefined {
+    override iterate(): PyValue[] | undefined {
       return Array.isArray(this.held) ? this.held : undefined;
     }
     override is(type: string): boolean {
       return type === 'list' && Array.isArray(this.held);
     }
-    attribute(name: string): Value | undefined {
+    attribute(name: string): PyValue | undefined {
       return name === 'value' ? this.held : undefined;
     }
   }
-  const given = new Map<string, Value>([
+  const given = new Map<string, PyValue>([
     ['n', new Parameter('5', 5)],
     ['b', new Parameter('--flag', false)],
     ['m', new Parameter('x,y', ['x', 'y'])],

@@ -12,12 +12,12 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../../../../../node/jobs/data-managers/data-managers.js';
-import { whyNotTool } from '../../../../../node/jobs/lending/lendable.js';
+import { checkToolOffloadable } from '../../../../../node/jobs/lending/lendable.js';
 import type { RunResult, RunSpec } from '../../../../../node/jobs/run-spec.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
-import { type DataManager, dataManagerOf } from '../../../../../node/toolbox/wrapper/data-manager-conf.js';
+import { type DataManager, readDataManagerConfig } from '../../../../../node/toolbox/wrapper/data-manager-conf.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { scratchFolder } from '../../../../support/processes.js';
 
@@ -41,7 +41,7 @@ beforeEach(() => {
 afterAll(() => scratch.remove());
 
 describe('a data manager', () => {
-  const declared = dataManagerOf({ file: join(GENOMES, 'data_manager/make_genome.xml'), line: 1 }, GENOMES);
+  const declared = readDataManagerConfig({ file: join(GENOMES, 'data_manager/make_genome.xml'), line: 1 }, GENOMES);
   const tables = () => createDataTables({ folder: at('node/tool-data') });
   const managers = (peerId = 'here', admins = ['ada']) =>
     new DataManagers(
@@ -139,7 +139,7 @@ describe('a data manager', () => {
     expect(() => managers('new home').mayStart('ada', tool, params)).toThrow('another node');
     const deps = { datatypes: createDatatypes(), log: silentLogger };
     const toolbox = await createToolbox(deps, { folders: [GENOMES], bundled: false });
-    expect(whyNotTool({ toolbox }, 'make_genome', '1.0')).toContain('a data manager');
+    expect(checkToolOffloadable({ toolbox }, 'make_genome', '1.0')).toContain('a data manager');
   });
 });
 

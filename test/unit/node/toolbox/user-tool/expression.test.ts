@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { inputNames, parseExpressions } from '../../../../../node/toolbox/user-tool/expression.js';
+import { findReferencedInputs, parseExpressions } from '../../../../../node/toolbox/user-tool/expression.js';
 
 const START = { file: 'tool.yml', line: 10 };
 
@@ -73,6 +73,6 @@ describe('the expressions of a text', () => {
   });
 
   it('name the inputs that they use', () => {
-    expect(inputNames('inputs.a.path + my.inputs.b + inputs.c_1[0]')).toEqual(['a', 'c_1']);
+    expect(findReferencedInputs('inputs.a.path + my.inputs.b + inputs.c_1[0]')).toEqual(['a', 'c_1']);
   });
 });

@@ -1,7 +1,7 @@
 /** A word to one shell may be the program of the next one. What is refused is shown to be code, by real shells. */
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { shellText } from '../../../../../node/toolbox/user-tool/shell-text.js';
+import { buildSafeShellScript } from '../../../../../node/toolbox/user-tool/shell-text.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
 
 const SPOT = { file: 'tool.yml', line: 7 };
@@ -13,7 +13,7 @@ function script(template: string, value: string): string {
     .flatMap((text, index) =>
       index === 0 ? [{ text }] : [{ pieces: [{ by: 'user' as const, text: value }], spot: SPOT }, { text }],
     );
-  return shellText(parts).script;
+  return buildSafeShellScript(parts).script;
 }
 
 function run(text: string, shell: string): string {

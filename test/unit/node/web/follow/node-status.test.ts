@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Holder } from '../../../../../node/network/replication/holders.js';
-import { peerReports } from '../../../../../node/status/node-status.js';
+import { buildPeerReports } from '../../../../../node/status/node-status.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import { json, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
 import type { Browser } from '../../../../support/browser.js';
@@ -113,7 +113,7 @@ describe('what the node says of itself', () => {
 
   it('never lists more peers than a page can show', () => {
     const holders = Array.from({ length: 1500 }, (_, n) => holder(String(n), `institution ${n}`));
-    expect(peerReports({ holders, statuses: [] }, false)).toHaveLength(1000);
+    expect(buildPeerReports({ holders, statuses: [] }, false)).toHaveLength(1000);
   });
 });
 

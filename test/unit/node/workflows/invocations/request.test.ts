@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import type { PostJobAction } from '../../../../../node/workflows/definition.js';
-import { withActions } from '../../../../../node/workflows/invocations/actions.js';
-import { requestedRuns } from '../../../../../node/workflows/invocations/request.js';
-import { put } from '../../../../../node/workflows/invocations/step-state.js';
-import { runInput } from '../../../../../node/workflows/run-form.js';
+import { applyPostJobActions } from '../../../../../node/workflows/invocations/actions.js';
+import { expandInvocationRequest } from '../../../../../node/workflows/invocations/request.js';
+import { putToolStateValue } from '../../../../../node/workflows/invocations/step-state.js';
+import { buildRunFormInput } from '../../../../../node/workflows/run-form.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { step, toolStep, workflow } from '../../../../fixtures/node/workflows/invocations/workflows.js';
 
@@ -18,17 +18,17 @@ it('reads parameters of steps in every form that clients have sent', () => {
     { 1: { lines: 2 }, 'u-2': { lines: 3 } },
   ];
   for (const parameters of forms) {
-    const [run] = requestedRuns(plain, { inputs: { 'u-0': { src: 'hda', id: 'a' } }, parameters });
+    const [run] = expandInvocationRequest(plain, { inputs: { 'u-0': { src: 'hda', id: 'a' } }, parameters });
     expect(run?.parameters).toEqual({ 1: { lines: 3 } });
   }
   const nested = { 1: { cond: { moo: 4, data: { src: 'hda', id: 'b' } } } };
-  const [run] = requestedRuns(plain, { inputs: { 0: 'x' }, parameters: nested });
+  const [run] = expandInvocationRequest(plain, { inputs: { 0: 'x' }, parameters: nested });
   expect(run?.parameters).toEqual({ 1: { 'cond|moo': 4, 'cond|data': { src: 'hda', id: 'b' } } });
 });
 
 it('names what is given for no step', () => {
   const reads = { 0: 'x' };
-  const wrong = (request: JsonObject) => () => requestedRuns(plain, request);
+  const wrong = (request: JsonObject) => () => expandInvocationRequest(plain, request);
   expect(wrong({ inputs: { ...reads, 7: 'y' } })).toThrow(
     'for "7", which is no input step of it; its inputs are "reads"',
   );
@@ -37,8 +37,10 @@ it('names what is given for no step', () => {
 
 it('takes values of a parameter as its type wants them, and its default where none is given', () => {
   const given = (state: JsonObject, value?: string | number | boolean | null) =>
-    requestedRuns(workflow(parameter(state)), value === undefined ? {} : { inputs: { n: value }, inputsBy: 'name' })[0]
-      ?.inputs;
+    expandInvocationRequest(
+      workflow(parameter(state)),
+      value === undefined ? {} : { inputs: { n: value }, inputsBy: 'name' },
+    )[0]?.inputs;
   expect(given({ parameter_type: 'integer' }, '5')).toEqual({ 0: 5 });
   expect(given({ parameter_type: 'boolean' }, 'False')).toEqual({ 0: false });
   expect(given({ parameter_type: 'integer', default: 7, optional: true })).toEqual({});
@@ -52,11 +54,11 @@ it('offers each value of a list as the one that it takes', () => {
     parameter({ parameter_type: 'text', restrictions: ['chr1:1-100', 'a,b', { value: 'c', label: 'C' }] }),
   );
   const context = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
-  const [model] = runInput(places, 0, { datatypes: createDatatypes(), context }, []);
+  const [model] = buildRunFormInput(places, 0, { datatypes: createDatatypes(), context }, []);
   const offered = model?.options as [label: string, value: string, selected: boolean][];
   expect(offered.map(([label]) => label)).toEqual(['chr1:1-100', 'a,b', 'C']);
   for (const [, value] of offered) {
-    expect(requestedRuns(places, { inputs: { 0: value } })[0]?.inputs).toEqual({ 0: value });
+    expect(expandInvocationRequest(places, { inputs: { 0: value } })[0]?.inputs).toEqual({ 0: value });
   }
 });
 
@@ -76,7 +78,7 @@ it('asks for the columns of a sample sheet, and offers the sheets of the history
     historyId: '',
   };
   const deps = { datatypes: createDatatypes(), context };
-  const [model] = runInput(workflow(step('data_collection_input', { state })), 0, deps, []);
+  const [model] = buildRunFormInput(workflow(step('data_collection_input', { state })), 0, deps, []);
   expect(model).toMatchObject({ column_definitions: columns, collection_types: ['sample_sheet'] });
   expect(model?.options).toMatchObject({ hdca: [{ id: 'sheet' }] });
 });
@@ -84,7 +86,8 @@ it('asks for the columns of a sample sheet, and offers the sheets of the history
 it('runs once for each pair of linked values, and for all combinations of the others', () => {
   const two = workflow(step('data_input', { uuid: 'a' }), step('data_input', { uuid: 'b' }));
   const batch = (values: string[], more = {}) => ({ batch: true, values, ...more });
-  const runs = (inputs: JsonObject) => requestedRuns(two, { inputs }).map((run) => Object.values(run.inputs).join(''));
+  const runs = (inputs: JsonObject) =>
+    expandInvocationRequest(two, { inputs }).map((run) => Object.values(run.inputs).join(''));
   expect(runs({ 0: batch(['1', '2']), 1: batch(['x', 'y']) })).toEqual(['1x', '2y']);
   expect(runs({ 0: batch(['1', '2']), 1: batch(['x', 'y'], { product: true }) })).toEqual(['1x', '1y', '2x', '2y']);
   expect(() => runs({ 0: batch(['1', '2']), 1: batch(['x']) })).toThrow('same number of values');
@@ -92,9 +95,9 @@ it('runs once for each pair of linked values, and for all combinations of the ot
 
 it('puts what is connected into the instance of a repeat that its path names', () => {
   const state: JsonObject = { queries: [{ input2: null }], cond: { inner: 1 } };
-  put(state, 'queries_1|input2', 'second');
-  put(state, 'cond|inner', 2);
-  put(state, 'other_0|input', 3);
+  putToolStateValue(state, 'queries_1|input2', 'second');
+  putToolStateValue(state, 'cond|inner', 2);
+  putToolStateValue(state, 'other_0|input', 3);
   expect(state).toEqual({ queries: [{ input2: null }, { input2: 'second' }], cond: { inner: 2 }, 'other_0|input': 3 });
 });
 
@@ -117,7 +120,7 @@ it('gives columns, another datatype and tags to what a step makes, and leaves ot
     { type: 'RemoveTagDatasetAction', output: 'a', arguments: { tags: 'organ=lung' } },
   ];
   const names = { replacements: {}, inputName: () => undefined };
-  const [made] = withActions({ submissions, implicit: [] }, actions, names).submissions;
+  const [made] = applyPostJobActions({ submissions, implicit: [] }, actions, names).submissions;
   expect(made?.outputs).toEqual([
     { name: 'a', ...output, extension: 'bed', metadata: { chromCol: 1 }, tags: ['name:first', 'organ:liver'] },
     { name: 'b', ...output },

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Toolbox, ToolContext } from '../../../../../node/toolbox/tool.js';
-import { checkParameters } from '../../../../../node/workflows/invocations/said-parameters.js';
+import { validateWorkflowParameters } from '../../../../../node/workflows/invocations/validate-steps.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
@@ -27,13 +27,14 @@ it.each([
   ['a text for a number', one, { 1: { lineNum: 'many' } }],
   ['the same in a workflow within', whole, { 1: { '1|lineNum': 'many' } }],
 ])('refuses %s, naming the step', (_what, definition, parameters: { [step: string]: JsonObject }) => {
-  expect(() => checkParameters(toolbox, view, context, definition, parameters)).toThrow(
+  expect(() => validateWorkflowParameters(toolbox, view, context, definition, parameters)).toThrow(
     /step 2 \("top"\) does not take what was given for lineNum: .*many/,
   );
 });
 
 it('accepts a valid value, and names a requested value that would have no effect', () => {
-  const check = (requested: JsonObject) => () => checkParameters(toolbox, view, context, one, { 1: requested });
+  const check = (requested: JsonObject) => () =>
+    validateWorkflowParameters(toolbox, view, context, one, { 1: requested });
   expect(check({ lineNum: '3' })).not.toThrow();
   expect(check({ unheard: 1 })).toThrow('has no parameter for the requested "unheard"');
   expect(check({ input: { src: 'hda', id: 'x' } })).toThrow('both a connection and a requested value for "input"');

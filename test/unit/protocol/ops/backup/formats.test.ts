@@ -6,9 +6,9 @@ import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { ControlServer } from '../../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
-import { formatsOf, writeStoreFormat } from '../../../../../protocol/runtime/store/migrations/store-format.js';
+import { readFormatVersions, writeStoreFormat } from '../../../../../protocol/runtime/store/migrations/store-format.js';
 import { upgradeFolder } from '../../../../../protocol/runtime/store/migrations/upgrade.js';
-import { levelStores as stores } from '../../../../../protocol/runtime/store/store.js';
+import { levelStoreFactory as stores } from '../../../../../protocol/runtime/store/store.js';
 import { Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
 import { rowsOf, unpackFolder } from '../../../../support/upgrade/stored-folder.js';
 
@@ -38,7 +38,7 @@ describe('a backup', () => {
     open(site.data).setFormat(2);
     await site.backup();
     await site.restore();
-    expect(formatsOf(open(site.restored))).toEqual({ folder: 2, store: 1 });
+    expect(readFormatVersions(open(site.restored))).toEqual({ folder: 2, store: 1 });
   });
 
   it('leaves out the copies of an upgrade and the usage tables, and keeps what a Tool Shed brought', async () => {

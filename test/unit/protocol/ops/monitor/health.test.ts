@@ -1,14 +1,14 @@
 /** What the node's page and `status --watch` call a problem. */
 import { expect, it } from 'vitest';
-import { concernsOf, type HealthFacts } from '../../../../../node/status/health.js';
+import { findNodeHealthIssues, type NodeHealthInputs } from '../../../../../node/status/health.js';
 
 const HOUR_MS = 3_600_000;
-const WELL: HealthFacts = {
+const WELL: NodeHealthInputs = {
   ...{ unready: [], roomBytes: 1e12, minFreeBytes: 5e8, unloadedTools: 0 },
   ...{ areJobsLocked: false, hasHours: false, lagMs: 0 },
 };
 
-function said(facts: Partial<HealthFacts>, atRiskMs: number): string {
+function said(facts: Partial<NodeHealthInputs>, atRiskMs: number): string {
   const none = { objects: 0, bytes: 0 };
   const atRisk = { objects: Number(atRiskMs > 0), bytes: 1000, oldestAgeMs: atRiskMs };
   const report = {
@@ -17,12 +17,12 @@ function said(facts: Partial<HealthFacts>, atRiskMs: number): string {
     scrub: null,
     peers: [],
   };
-  return concernsOf(report, { ...WELL, ...facts })
+  return findNodeHealthIssues(report, { ...WELL, ...facts })
     .map(({ level, what }) => `${level}: ${what}`)
     .join(' ');
 }
 
-it.each<[Partial<HealthFacts>, number, RegExp]>([
+it.each<[Partial<NodeHealthInputs>, number, RegExp]>([
   [{}, 0, /^$/],
   [{ unready: ['disk-full'], roomBytes: 0 }, 0, /^problem: The disk is full[^:]*$/],
   [{ roomBytes: 1e8 }, 0, /^notice: The disk has room for only 100/],

@@ -2,12 +2,12 @@
 import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { LoopWatch } from '../../../../../protocol/ops/monitor/loop-watch.js';
+import { EventLoopMonitor } from '../../../../../protocol/ops/monitor/loop-watch.js';
 import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
 import { openEventLoop } from '../../../../../protocol/runtime/event-loop.js';
-import { Background } from '../../../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { onWorkMark } from '../../../../../protocol/runtime/work-marks.js';
+import { onTaskActivity } from '../../../../../protocol/runtime/work-marks.js';
 import { seriesIn } from '../../../../fixtures/protocol/ops/monitor/support.js';
 
 function watched() {
@@ -22,14 +22,14 @@ function watched() {
     timers.add(run);
     return () => void timers.delete(run);
   };
-  const watch = new LoopWatch(
+  const watch = new EventLoopMonitor(
     {
       clock: { monotonic: () => time.wall, after },
       log: { info: tell('info'), warn: tell('warn') },
       open: (listener) => ({
         cpuMs: () => time.cpu,
         afterCallback: (run) => afterCallback.push(run),
-        close: onWorkMark(listener),
+        close: onTaskActivity(listener),
       }),
       metrics,
     },
@@ -99,7 +99,7 @@ describe('the watch of the event loop', () => {
 
   it('names background work without the ids in its name', async () => {
     const { told, pass, endCallback } = watched();
-    const background = new Background({ log: silentLogger });
+    const background = new BackgroundTasks({ log: silentLogger });
     background.run(`fetch bafkr4i${'a'.repeat(52)}`, async () => pass(60));
     endCallback();
     await background.stop();

@@ -1,24 +1,24 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { declareNodes, NODES_WITH_SERIES_MAX } from '../../../../../coordinator/app/node-metrics.js';
-import { newRecord, type Peer } from '../../../../../coordinator/members/peer.js';
-import type { JobChange } from '../../../../../node/jobs/dispatch/tracker.js';
-import { newTracked, type Phase, stateOf, type TrackedJob } from '../../../../../node/jobs/tracked.js';
-import { declareJobs } from '../../../../../node/status/job-metrics.js';
-import { whyNoMetrics } from '../../../../../protocol/ops/monitor/access.js';
-import { declareHost } from '../../../../../protocol/ops/monitor/host-metrics.js';
+import { declareNetworkNodeMetrics, NODES_WITH_METRICS_MAX } from '../../../../../coordinator/app/node-metrics.js';
+import { createPeerRecord, type Peer } from '../../../../../coordinator/members/peer.js';
+import type { JobStateChange } from '../../../../../node/jobs/dispatch/tracker.js';
+import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../../../../../node/jobs/tracked.js';
+import { registerJobMetrics } from '../../../../../node/status/job-metrics.js';
+import { getMetricsDenialReason } from '../../../../../protocol/ops/monitor/access.js';
+import { registerP2pMetrics } from '../../../../../protocol/ops/monitor/host-metrics.js';
 import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
 import { Monitor } from '../../../../../protocol/ops/monitor/monitor.js';
 import { METRICS_OPTIONS, type MetricsOptions } from '../../../../../protocol/ops/monitor/options.js';
 import {
   decideReadiness,
-  type NodeFacts,
-  STALLED_MS,
-  type StoreFacts,
+  type NodeReadinessInputs,
+  STORE_STALL_THRESHOLD_MS,
+  type StoreWriteHealth,
 } from '../../../../../protocol/ops/monitor/readiness.js';
 import { loadConfig } from '../../../../../protocol/runtime/config/config.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { type Db, openLevel, openStore } from '../../../../../protocol/runtime/store/store.js';
+import { type LevelDatabase, openLevel, openStore } from '../../../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import { eventually } from '../../../../fixtures/coordinator/support.js';
 import { seriesIn, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
@@ -42,8 +42,8 @@ async function started(change: Partial<MetricsOptions> = {}) {
 }
 
 describe('readiness', () => {
-  const store: StoreFacts = { lastWrite: 'saved', writingMs: STALLED_MS - 1 };
-  const node: NodeFacts = { drain: 'serving', isGoingAway: false, roomBytes: 1 };
+  const store: StoreWriteHealth = { lastWrite: 'saved', writingMs: STORE_STALL_THRESHOLD_MS - 1 };
+  const node: NodeReadinessInputs = { drain: 'serving', isGoingAway: false, roomBytes: 1 };
 
   it.each<[string[], Parameters<typeof decideReadiness>]>([
     [[], ['running', store, node]],
@@ -60,7 +60,7 @@ describe('readiness', () => {
       ['disk-full', 'store-not-writable'],
       ['running', { ...store, lastWrite: 'no-space' }],
     ],
-    [['store-stalled'], ['running', { ...store, writingMs: STALLED_MS }]],
+    [['store-stalled'], ['running', { ...store, writingMs: STORE_STALL_THRESHOLD_MS }]],
   ])('has the reasons %j', (codes, facts) => {
     const { ready, reasons } = decideReadiness(...facts);
     expect([ready, reasons.map(({ code }) => code)]).toEqual([codes.length === 0, codes]);
@@ -72,7 +72,9 @@ describe('readiness', () => {
     const openDb = async (folder: string) => {
       const db = await openLevel(folder);
       const batch = db.batch.bind(db) as (...given: unknown[]) => Promise<void>;
-      return Object.assign(db, { batch: (...given: unknown[]) => before().then(() => batch(...given)) }) as Db;
+      return Object.assign(db, {
+        batch: (...given: unknown[]) => before().then(() => batch(...given)),
+      }) as LevelDatabase;
     };
     const folder = join(scratch.path, 'store');
     const store = await openStore(folder, { openDb, tryDisk: async () => {} });
@@ -82,7 +84,7 @@ describe('readiness', () => {
     let fail = (_error: Error) => {};
     before = () => new Promise((_resolve, reject) => (fail = reject));
     const written = store.commit([{ ns: 'a', key: 'k', value: 'v' }]);
-    clock.advance(STALLED_MS);
+    clock.advance(STORE_STALL_THRESHOLD_MS);
     expect(reasons()).toEqual(['store-stalled']);
     fail(new Error('No space left on device'));
     await expect(written).rejects.toMatchObject({ code: 'store/full' });
@@ -97,7 +99,7 @@ describe('readiness', () => {
       galaxy_ready: 1,
       galaxy_store_commits_total: 1,
       galaxy_store_write_failures_total: 1,
-      galaxy_store_write_duration_seconds_sum: STALLED_MS / 1000,
+      galaxy_store_write_duration_seconds_sum: STORE_STALL_THRESHOLD_MS / 1000,
     });
   });
 });
@@ -117,7 +119,7 @@ describe('who may read metrics', () => {
     [token, 'usual', `Bearer ${TOKEN.slice(0, -1)}`, 'bad-token'],
     [{ ...listen, ...token }, 'own', undefined, 'bad-token'],
   ])('with %j on the %s port and the header %s the refusal is %s', (options, port, header, why) => {
-    expect(whyNoMetrics({ ...OFF, ...options }, port, header)).toBe(why);
+    expect(getMetricsDenialReason({ ...OFF, ...options }, port, header)).toBe(why);
   });
 });
 
@@ -173,18 +175,18 @@ describe('the monitor', () => {
 });
 
 it('a job waits from entering the queue to its start, and is counted once', async () => {
-  const [metrics, clock, changes] = [Metrics.create(silentLogger), new ManualClock(), new Listeners<JobChange>()];
+  const [metrics, clock, changes] = [Metrics.create(silentLogger), new ManualClock(), new Listeners<JobStateChange>()];
   const jobs = new Map<string, TrackedJob>();
-  declareJobs(metrics, {
+  registerJobMetrics(metrics, {
     keeper: { get: (job) => jobs.get(job), all: () => jobs.values(), onChange: (listener) => changes.add(listener) },
     ...{ executor: { slots: () => 2 }, log: { onApplied: () => () => {} } },
     ...{ isLocked: () => false, queueMax: () => 10, clock },
   });
-  const move = (job: string, phase: Phase, thenMs: number) => {
+  const move = (job: string, phase: JobPhase, thenMs: number) => {
     const note = { account: 'a', job, order: 1, epoch: 1, forgiven: 0 };
-    const item = jobs.get(job) ?? newTracked(note, { attempt: 0, crashes: 0 });
+    const item = jobs.get(job) ?? createTrackedJob(note, { attempt: 0, crashes: 0 });
     jobs.set(job, Object.assign(item, { phase, lane: 'batch' }));
-    changes.tell({ account: 'a', job, state: stateOf(phase) });
+    changes.tell({ account: 'a', job, state: phaseToJobState(phase) });
     clock.advance(thenMs);
   };
   move('first', 'waiting', 100_000);
@@ -208,7 +210,7 @@ it('gossip and the DHT are counted by what came of them', async () => {
   const [here, other] = await hosts.members(2, { gossip: true, dht: true });
   if (here === undefined || other === undefined) throw new Error('two hosts');
   const metrics = Metrics.create(silentLogger);
-  declareHost(metrics, () => here.figures?.());
+  registerP2pMetrics(metrics, () => here.figures?.());
   const ear = new Ear(here, 'news', (text) => (text === 'old' ? 'ignore' : 'accept'));
   new Ear(other, 'news');
   await connect(here, other);
@@ -234,7 +236,7 @@ it('gossip and the DHT are counted by what came of them', async () => {
 
 it('the series of single nodes are bounded, and those that are down keep theirs', async () => {
   const peerOf = (nodeNumber: number, presence: Peer['presence']): Peer => ({
-    record: { ...newRecord(`peer-${nodeNumber}`, 0), name: 'The "same"\\name', nodeNumber, state: 'serving' },
+    record: { ...createPeerRecord(`peer-${nodeNumber}`, 0), name: 'The "same"\\name', nodeNumber, state: 'serving' },
     ...{ presence, presenceReason: '', location: undefined, routable: true, logPartners: [], assigned: 0 },
     ...{ lostAtMs: undefined, wellSinceMs: undefined, lastHeardAt: undefined },
     url: { verified: false, reason: '', atMs: 0 },
@@ -243,11 +245,11 @@ it('the series of single nodes are bounded, and those that are down keep theirs'
   const alive = Array.from({ length: 1200 }, (_, number) => peerOf(number, 'alive'));
   const metrics = Metrics.create(silentLogger);
   const list = () => [...alive, peerOf(2000, 'dead'), peerOf(2001, 'left')];
-  declareNodes(metrics, { registry: { list }, directory: { homes: () => 3 } });
+  declareNetworkNodeMetrics(metrics, { registry: { list }, directory: { homes: () => 3 } });
   const series = await scraped(metrics);
   const labels = '{node="The \\"same\\"\\\\name",number="2000"}';
   expect(Object.keys(series).filter((one) => one.startsWith('galaxy_network_node_up'))).toHaveLength(
-    NODES_WITH_SERIES_MAX,
+    NODES_WITH_METRICS_MAX,
   );
   expect(series).toMatchObject({
     [`galaxy_network_node_up${labels}`]: 0,

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import type { Host } from '../../../../../protocol/runtime/p2p/host.js';
 import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
-import { openGate } from '../../../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
@@ -73,7 +73,7 @@ describe('the DHT', () => {
     const holder = await hosts.start({ dht: true });
     const key = { peerId: 'other', privateKey: (await NodeKey.generate()).privateKey };
     const options = { listen: [], announce: [], gossip: false, dht: true };
-    const other = await createNode({ key, gate: openGate }, options);
+    const other = await createNode({ key, gate: allowAllPeersGate }, options);
     await other.start();
     try {
       await other.dial(holder.addresses().map((address) => multiaddr(address)));

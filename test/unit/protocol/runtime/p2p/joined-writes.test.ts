@@ -1,8 +1,8 @@
 import { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { nextTurn } from '../../../../../protocol/runtime/clock.js';
-import { joinWrites } from '../../../../../protocol/runtime/p2p/joined-writes.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
+import { coalesceSocketWrites } from '../../../../../protocol/runtime/p2p/joined-writes.js';
 import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
 /** `calls` has the bytes of each system call. */
@@ -19,7 +19,7 @@ function connection() {
     sendData: ({ byteLength }: { byteLength: number }) => socket.write(Buffer.alloc(byteLength)),
     sendReset: () => void calls.push('reset'),
   };
-  joinWrites(tcp);
+  coalesceSocketWrites(tcp);
   return { tcp, calls, send: (...sizes: number[]) => sizes.map((byteLength) => tcp.sendData({ byteLength })) };
 }
 
@@ -30,7 +30,7 @@ describe('what is sent to a peer', () => {
   it('in one go leaves together, and never makes its sender wait', async () => {
     const { calls, send } = connection();
     expect(send(2, 100, 2, 300, 5000, 5000, 5000, 5000)).not.toContain(false);
-    await nextTurn();
+    await yieldToEventLoop();
     expect(calls).toEqual([5404, 5000, 5000, 5000]);
   });
 

@@ -2,11 +2,15 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { nextTurn } from '../../../../../protocol/runtime/clock.js';
-import { laneAddress } from '../../../../../protocol/runtime/p2p/lane-address.js';
-import { LaneSockets, UNPROVEN_MAX, UNPROVEN_MS } from '../../../../../protocol/runtime/p2p/lane-sockets.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
+import { selectFastChannelAddress } from '../../../../../protocol/runtime/p2p/lane-address.js';
+import {
+  SOCKET_AUTH_TIMEOUT_MS,
+  TlsFastChannelTransport,
+  UNAUTHENTICATED_SOCKETS_MAX,
+} from '../../../../../protocol/runtime/p2p/lane-sockets.js';
 import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
-import { openGate } from '../../../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { FrameReader } from '../../../../../protocol/wire/bulk.js';
 import { MiB, someBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
@@ -19,13 +23,16 @@ const PASS = { name: 'a name', key: someBytes(32) };
 let clock: ManualClock;
 let server: Server;
 let port: number;
-let here: LaneSockets;
-let there: LaneSockets;
+let here: TlsFastChannelTransport;
+let there: TlsFastChannelTransport;
 
 beforeEach(async () => {
   clock = new ManualClock();
   const connectionsTo = () => [{ address: `/ip4/127.0.0.1/tcp/${port}`, isOutbound: true }];
-  [here, there] = [new LaneSockets({ clock, connectionsTo }), new LaneSockets({ clock, connectionsTo })];
+  [here, there] = [
+    new TlsFastChannelTransport({ clock, connectionsTo }),
+    new TlsFastChannelTransport({ clock, connectionsTo }),
+  ];
   server = createServer((socket) => here.sort(socket, (other) => other.pipe(other)));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   ({ port } = server.address() as AddressInfo);
@@ -69,7 +76,7 @@ describe('the port of a host', () => {
   it('drops a connection whose first byte comes when libp2p listens no more', async () => {
     const waiting: { socket: Socket; handOn: (socket: Socket) => void }[] = [];
     const node = await createNode(
-      { key: await NodeKey.generate(), gate: openGate },
+      { key: await NodeKey.generate(), gate: allowAllPeersGate },
       { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
       (socket, handOn) => waiting.push({ socket, handOn }),
     );
@@ -83,7 +90,7 @@ describe('the port of a host', () => {
 
   it('keeps only so many who have proved nothing, and only so long; a lane stays', async () => {
     const silent: Promise<unknown>[] = [];
-    for (let count = 0; count < UNPROVEN_MAX; count++) {
+    for (let count = 0; count < UNAUTHENTICATED_SOCKETS_MAX; count++) {
       silent.push(closed(connect(port, '127.0.0.1')));
       await once(server, 'connection');
     }
@@ -91,7 +98,7 @@ describe('the port of a host', () => {
     const lane = await dial();
     await silent[0];
     const reader = new FrameReader(await arrived);
-    clock.advance(UNPROVEN_MS);
+    clock.advance(SOCKET_AUTH_TIMEOUT_MS);
     await Promise.all(silent);
     await lane.write(Uint8Array.of(7));
     expect([...(await reader.readExactly(1))]).toEqual([7]);
@@ -112,7 +119,7 @@ describe.each(['dialled', 'accepted'])('a lane that was %s', (side) => {
     const bytes = someBytes(12 * MiB);
     const written = writing.write(bytes).then(() => writing.closeWrite());
     await vi.waitFor(() => expect(counts.bytes.received).toBeGreaterThanOrEqual(2 * MiB), HANG_MS);
-    for (let turn = 0; turn < 100; turn++) await nextTurn();
+    for (let turn = 0; turn < 100; turn++) await yieldToEventLoop();
     expect(counts.bytes.received).toBeLessThan(3 * MiB);
     const reader = new FrameReader(reading);
     const kept = await reader.readExactly(100);
@@ -140,17 +147,17 @@ describe('where a lane is dialled', () => {
 
   it('is the very address that was dialled before, whatever the peer tells', () => {
     const connections = [...inbound, { address: '/dns4/a.example/tcp/4070/p2p/Peer', isOutbound: true }];
-    expect(laneAddress(connections, ['/ip4/192.0.2.1/tcp/22'])).toEqual({ host: 'a.example', port: 4070 });
+    expect(selectFastChannelAddress(connections, ['/ip4/192.0.2.1/tcp/22'])).toEqual({ host: 'a.example', port: 4070 });
   });
 
   it('is the machine that a connection came from, at the port that it announces for it', () => {
     const told = ['/ip4/192.0.2.2/tcp/1', '/ip4/192.0.2.1/tcp/4072/p2p/Peer'];
-    expect(laneAddress(inbound, told)).toEqual({ host: '192.0.2.1', port: 4072 });
+    expect(selectFastChannelAddress(inbound, told)).toEqual({ host: '192.0.2.1', port: 4072 });
   });
 
   it('is nowhere else', () => {
     const told = ['/ip4/192.0.2.2/tcp/1', '/dns4/a.example/tcp/1', '/ip4/192.0.2.1/tcp/65536', '/unix/a', ''];
-    expect(laneAddress(inbound, told)).toBeUndefined();
-    expect(laneAddress([], ['/ip4/192.0.2.1/tcp/4072'])).toBeUndefined();
+    expect(selectFastChannelAddress(inbound, told)).toBeUndefined();
+    expect(selectFastChannelAddress([], ['/ip4/192.0.2.1/tcp/4072'])).toBeUndefined();
   });
 });

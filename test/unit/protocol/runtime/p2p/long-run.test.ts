@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import type { Host } from '../../../../../protocol/runtime/p2p/host.js';
 import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
-import { openGate } from '../../../../../protocol/trust/gater.js';
+import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
@@ -63,7 +63,7 @@ describe('the DHT, hours later', () => {
 });
 
 it('a host takes a connection of each peer that it is told of, and a second one for a moment', async () => {
-  const deps = { key: await NodeKey.generate(), gate: openGate };
+  const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
   const node = await createNode(deps, { listen: [], announce: [], gossip: false, dht: false, peersMax: 4096 });
   const { components } = node as unknown as {
     components: { connectionManager: { getMaxConnections(): number } };
@@ -75,7 +75,7 @@ describe('gossip', () => {
   it('goes on after a peer was given everything that it had missed at once', async () => {
     const topic = '/galaxy/test/heartbeat/1';
     const start = async () => {
-      const deps = { key: await NodeKey.generate(), gate: openGate };
+      const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
       const options = { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: true, dht: false };
       const node = await createNode(deps, options);
       await node.start();

@@ -1,22 +1,22 @@
 import { expect, it } from 'vitest';
 import {
-  ReceiveWindows,
+  ReceiveWindowManager,
+  WINDOW_BYTES_GUARANTEED,
   WINDOW_BYTES_MAX,
   WINDOW_BYTES_MIN,
-  WINDOW_BYTES_OWN,
   WINDOW_POOL_BYTES,
 } from '../../../../../protocol/runtime/p2p/receive-windows.js';
-import { ESTABLISHED } from '../../../../../protocol/runtime/p2p/window-updates.js';
+import { YAMUX_STATE_ESTABLISHED } from '../../../../../protocol/runtime/p2p/window-updates.js';
 
 function host() {
   let now = 0;
-  const windows = new ReceiveWindows({ monotonic: () => now });
+  const windows = new ReceiveWindowManager({ monotonic: () => now });
   return (roundTripMs = 150) => {
     const stream = {
-      state: ESTABLISHED,
+      state: YAMUX_STATE_ESTABLISHED,
       recvWindow: WINDOW_BYTES_MIN,
       recvWindowCapacity: WINDOW_BYTES_MIN,
-      maxStreamWindowSize: WINDOW_BYTES_OWN,
+      maxStreamWindowSize: WINDOW_BYTES_GUARANTEED,
       maxReadBufferLength: 0,
       sendWindowUpdate() {
         expect(this.recvWindow).toBeGreaterThanOrEqual(this.recvWindowCapacity);
@@ -40,7 +40,7 @@ function host() {
 
 it('a window grows to the maximum on a long line, and needs no pool on a short one', () => {
   expect(host()(150).receive()).toBe(WINDOW_BYTES_MAX);
-  expect(host()(1).receive()).toBe(WINDOW_BYTES_OWN);
+  expect(host()(1).receive()).toBe(WINDOW_BYTES_GUARANTEED);
 });
 
 it('a window shrinks to two round trips of data when the line slows down', () => {
@@ -56,7 +56,7 @@ it('a slow reader gets no large window', () => {
 it('all streams share one pool, and a closed stream returns its part', () => {
   const open = host();
   const streams = Array.from({ length: 20 }, () => open());
-  const borrowed = streams.map(({ receive }) => receive() - WINDOW_BYTES_OWN);
+  const borrowed = streams.map(({ receive }) => receive() - WINDOW_BYTES_GUARANTEED);
   expect(borrowed.reduce((sum, bytes) => sum + bytes)).toBe(WINDOW_POOL_BYTES);
   expect(borrowed.at(-1)).toBe(0);
   streams[0]?.close();

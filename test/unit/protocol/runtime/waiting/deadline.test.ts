@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import { orAborted, startDeadline, waitAtMost, within } from '../../../../../protocol/runtime/waiting/deadline.js';
+import {
+  raceWithAbortSignal,
+  startDeadline,
+  waitAtMost,
+  within,
+} from '../../../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 /** Ends with the signal's reason, as everything that takes one does. */
@@ -52,11 +57,13 @@ it('work that does not listen is waited for until the signal, and goes on', asyn
   const work = new Promise<string>((resolve) => {
     finish = resolve;
   });
-  expect(await orAborted(Promise.resolve('soon'), end.signal)).toBe('soon');
-  const waits = orAborted(work, end.signal);
+  expect(await raceWithAbortSignal(Promise.resolve('soon'), end.signal)).toBe('soon');
+  const waits = raceWithAbortSignal(work, end.signal);
   end.abort(new Error('stopping'));
   await expect(waits).rejects.toThrow('stopping');
-  await expect(orAborted(work, end.signal, () => new Error('in other words'))).rejects.toThrow('in other words');
+  await expect(raceWithAbortSignal(work, end.signal, () => new Error('in other words'))).rejects.toThrow(
+    'in other words',
+  );
   finish('late');
   expect(await work).toBe('late');
 });

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { Limit } from '../../../../../protocol/runtime/waiting/limit.js';
-import { Turns } from '../../../../../protocol/runtime/waiting/turns.js';
+import { KeyedMutex } from '../../../../../protocol/runtime/waiting/keyed-mutex.js';
+import { Semaphore } from '../../../../../protocol/runtime/waiting/semaphore.js';
 
 /** Work that ends when the test says so. */
 class Works {
@@ -21,7 +21,7 @@ class Works {
 
 describe('turns', () => {
   it('are taken one after the other, a failure hurting only who asked', async () => {
-    const turns = new Turns();
+    const turns = new KeyedMutex();
     const works = new Works();
     const first = turns.take('one', works.of('first'));
     const failing = turns.take('one', () => Promise.reject(new Error('mine')));
@@ -36,7 +36,7 @@ describe('turns', () => {
   });
 
   it('of different names go on side by side; one of several names waits for each of them', async () => {
-    const turns = new Turns();
+    const turns = new KeyedMutex();
     const works = new Works();
     const all = [
       turns.take('a', works.of('a')),
@@ -59,7 +59,7 @@ describe('turns', () => {
 
 describe('a limit', () => {
   it('lets so many in at once, in order, and gives a place on although the work failed', async () => {
-    const limit = new Limit(2);
+    const limit = new Semaphore(2);
     const works = new Works();
     const failing = limit.run(() => Promise.reject(new Error('mine')));
     const all = ['a', 'b', 'c'].map((name) => limit.run(works.of(name)));
@@ -75,7 +75,7 @@ describe('a limit', () => {
   });
 
   it('has a line with an end, and who gives up leaves it', async () => {
-    const limit = new Limit(1, { max: 1, full: () => new Error('too many') });
+    const limit = new Semaphore(1, { max: 1, full: () => new Error('too many') });
     await limit.enter();
     const end = new AbortController();
     const waiting = limit.enter(end.signal);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { backoffMs, pauseAfter } from '../../../../../protocol/runtime/waiting/backoff.js';
-import { Wakeup } from '../../../../../protocol/runtime/waiting/wakeup.js';
+import { backoffMs, getExponentialDelayMs } from '../../../../../protocol/runtime/waiting/backoff.js';
+import { WakeupSignal } from '../../../../../protocol/runtime/waiting/wakeup.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const never = new AbortController().signal;
@@ -16,7 +16,7 @@ async function isSettled(promise: Promise<void>): Promise<boolean> {
 
 describe('a loop that sleeps', () => {
   it('misses no change that came between two waits, and takes several for one', async () => {
-    const wakeup = new Wakeup(new ManualClock());
+    const wakeup = new WakeupSignal(new ManualClock());
     wakeup.wake();
     wakeup.wake();
     expect(await isSettled(wakeup.wait(never))).toBe(true);
@@ -28,7 +28,7 @@ describe('a loop that sleeps', () => {
 
   it('wakes by itself after a delay, and when it is to end', async () => {
     const clock = new ManualClock();
-    const wakeup = new Wakeup(clock);
+    const wakeup = new WakeupSignal(clock);
     const waiting = wakeup.wait(never, 100);
     clock.advance(99);
     expect(await isSettled(waiting)).toBe(false);
@@ -54,9 +54,9 @@ describe('a pause between tries', () => {
 
   it('has bounds of its own where it needs them, however often something failed', () => {
     const bounds = { firstMs: 100, mostMs: 1000 };
-    expect([0, 1, 2, 3, 4, 5000].map((failures) => pauseAfter(failures, bounds))).toEqual([
+    expect([0, 1, 2, 3, 4, 5000].map((failures) => getExponentialDelayMs(failures, bounds))).toEqual([
       100, 200, 400, 800, 1000, 1000,
     ]);
-    expect(pauseAfter(5000, { firstMs: 0, mostMs: 1000 })).toBe(0);
+    expect(getExponentialDelayMs(5000, { firstMs: 0, mostMs: 1000 })).toBe(0);
   });
 });

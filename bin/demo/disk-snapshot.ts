@@ -1,0 +1,118 @@
+/**
+ * Snapshots of data folders, used to check that an action stored nothing. Small files are compared by hash, and large
+ * files by inode, size and times. The store's write-ahead log is append-only, so its new rows are listed.
+ *
+ * Background changes are ignored: LevelDB's diagnostic log (`store/LOG`) and housekeeping rows such as the id horizon
+ * (protocol/wire/ids.ts) and lineage marks (protocol/runtime/store/lineage.ts).
+ */
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
+import { readLevelDbLogRecords, readWriteBatchKeys } from '../../protocol/runtime/store/leveldb-log.js';
+import { LINEAGE_MARK_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
+import { sha256OfFile } from './hashes.js';
+import { pause } from './waits.js';
+
+/** Maps each file's path to its fingerprint, or to its full content for a write-ahead log. */
+export type DiskSnapshot = Map<string, string | Buffer>;
+
+const LEVELDB_INFO_LOG = /\/store\/LOG(\.old)?$/;
+/** Usage tables are ignored: they are derived later from the account log, which is itself compared. */
+const USAGE_TABLES = /^usage\//;
+const WRITE_AHEAD = /\/store\/\d+\.log$/;
+/**
+ * Keys of store rows that a process writes in the background: the id horizon, batch id, lineage and usage progress, and
+ * the ledger.
+ */
+const HOUSEKEEPING = [
+  /^ids\0horizon$/,
+  /^store\.batch\0/,
+  /^lineage\0/,
+  /^usage\.note\0/,
+  /^ledger\.(blobs|index|sets|holders|own)\0/,
+];
+/**
+ * Key prefix of small blob content in the store. Deletions are ignored, because they follow automatically once the
+ * blob's file is synced. Insertions count as changes.
+ */
+const INLINE_BLOB_PREFIX = `${BLOB_CONTENT_NAMESPACE}\0`;
+/**
+ * Time for background writes to settle: a process writes a lineage mark after its last write, and the coordinator
+ * stores that mark on the next heartbeat.
+ */
+const QUIET_MS = LINEAGE_MARK_INTERVAL_MS + 1200;
+const LARGE_BYTES = 2 ** 20;
+
+export async function takeDiskSnapshot(folders: readonly string[], root: string): Promise<DiskSnapshot> {
+  const found: DiskSnapshot = new Map();
+  for (const folder of folders) {
+    for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+      if (!entry.isFile()) continue;
+      const path = join(entry.parentPath, entry.name);
+      if (LEVELDB_INFO_LOG.test(path) || USAGE_TABLES.test(relative(folder, path))) continue;
+      const content = await (WRITE_AHEAD.test(path) ? readFile(path) : fingerprintFile(path)).catch(() => undefined);
+      // Skip a file that was deleted after the folder was listed.
+      if (content !== undefined) found.set(relative(root, path), content);
+    }
+  }
+  return found;
+}
+
+/** Returns a small file's SHA-256, or a large file's size, inode, mtime and ctime (which a program cannot set). */
+async function fingerprintFile(path: string): Promise<string> {
+  const { size, ino, mtimeMs, ctimeMs } = await stat(path);
+  return size < LARGE_BYTES ? sha256OfFile(path) : `${size} ${ino} ${mtimeMs} ${ctimeMs}`;
+}
+
+/** Describes the differences between two snapshots, ignoring background writes and the registry rows of `members`. */
+export function diffDiskSnapshots(
+  before: DiskSnapshot,
+  after: DiskSnapshot,
+  members: readonly string[] = [],
+): string[] {
+  const changes: string[] = [];
+  for (const [path, now] of after) {
+    const then = before.get(path);
+    if (then === undefined) changes.push(`${path} is new`);
+    else if (typeof now === 'string' || typeof then === 'string') {
+      if (now !== then) changes.push(`${path} changed`);
+    } else if (now.length < then.length || now.compare(then, 0, then.length, 0, then.length) !== 0) {
+      changes.push(`${path} was rewritten`);
+    } else {
+      const rows = listUnexpectedRows(then, now, members);
+      if (rows.length > 0) changes.push(`${path} has new rows: ${rows.join(', ')}`);
+    }
+  }
+  for (const path of before.keys()) if (!after.has(path)) changes.push(`${path} was deleted`);
+  return changes;
+}
+
+/** Returns the keys of rows appended to a write-ahead log between two snapshots, excluding background writes. */
+function listUnexpectedRows(then: Buffer, now: Buffer, members: readonly string[]): string[] {
+  const own = new Set(members.map((peer) => `peers\0${peer}`));
+  const before = [...readLevelDbLogRecords(then)].length;
+  const keys = [...readLevelDbLogRecords(now)].slice(before).flatMap((record) => [...readWriteBatchKeys(record)]);
+  return keys
+    .filter(({ key, isDeleted }) => !(isDeleted && key.startsWith(INLINE_BLOB_PREFIX)))
+    .filter(({ key }) => !own.has(key) && !HOUSEKEEPING.some((row) => row.test(key)))
+    .map(({ key }) => key.replace('\0', ' '));
+}
+
+/** Waits until two consecutive snapshots of the folders match, and returns the last one. */
+export async function waitForStableDiskSnapshot(
+  folders: readonly string[],
+  root: string,
+  withinMs: number,
+  members: readonly string[] = [],
+): Promise<DiskSnapshot> {
+  const until = performance.now() + withinMs;
+  let before = await takeDiskSnapshot(folders, root);
+  for (;;) {
+    await pause(QUIET_MS);
+    const now = await takeDiskSnapshot(folders, root);
+    const changes = diffDiskSnapshots(before, now, members);
+    if (changes.length === 0) return now;
+    if (performance.now() > until) throw new Error(`the data folders keep changing: ${changes.join('; ')}`);
+    before = now;
+  }
+}

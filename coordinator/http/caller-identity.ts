@@ -1,0 +1,93 @@
+/**
+ * Identifies the account of a gateway request. An API key takes precedence over a cookie. An unverified login name is
+ * enough for routing, because the home node checks the password.
+ */
+import { z } from 'zod';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
+import { entityIdSchema } from '../../protocol/wire/ids.js';
+import type { Account, Directory } from '../directory/directory.js';
+import type { Sessions } from '../directory/sessions.js';
+import { gatewayErrors } from '../errors.js';
+import type { Registry } from '../members/registry.js';
+import {
+  computeApiKeyHash,
+  extractApiKey,
+  type GatewayRequestInfo,
+  getAccountIdFromApiKey,
+  getBasicAuthLogin,
+} from './request-kind.js';
+
+export interface GatewayCallerIdentity {
+  account: Account | undefined;
+  /** Whether a valid cookie or known API key proves the identity. If false, the caller has only named the account. */
+  isShown: boolean;
+}
+
+export interface GatewayCallerDeps {
+  directory: Pick<Directory, 'byId' | 'byKeyHash' | 'find' | 'isKeyRevoked'>;
+  sessions: Pick<Sessions, 'account'>;
+}
+
+/**
+ * Identifies a request's account from its API key, Basic credentials or network cookie.
+ * @throws `gateway/key-revoked`
+ */
+export async function identifyGatewayCaller(
+  deps: GatewayCallerDeps,
+  request: GatewayRequestInfo,
+  networkCookie: string | undefined,
+): Promise<GatewayCallerIdentity> {
+  const { directory } = deps;
+  const key = extractApiKey(request);
+  if (key !== undefined) {
+    const owner = await directory.byKeyHash(computeApiKeyHash(key));
+    if (owner !== undefined) return { account: owner, isShown: true };
+    // Reject revoked keys at the gateway, because the current or former home may not know of the revocation.
+    if (await directory.isKeyRevoked(computeApiKeyHash(key))) throw gatewayErrors('key-revoked');
+    const claimed = getAccountIdFromApiKey(key);
+    return { account: claimed === undefined ? undefined : await directory.byId(claimed), isShown: false };
+  }
+  const login = getBasicAuthLogin(request);
+  if (login !== undefined) return { account: await directory.find(login), isShown: false };
+  return identifyCallerByCookie(deps, networkCookie);
+}
+
+export async function identifyCallerByCookie(
+  { sessions }: Pick<GatewayCallerDeps, 'sessions'>,
+  networkCookie: string | undefined,
+) {
+  const account = await sessions.account(networkCookie);
+  return { account, isShown: account !== undefined } satisfies GatewayCallerIdentity;
+}
+
+/**
+ * Finds the account that a node's session cookie names. A client that signed in at an entrance while the coordinator was away
+ * has no other cookie. The session only routes the request, and the home checks it.
+ */
+export class NodeSessionCookieResolver {
+  private readonly tokens = new VerifiedTokenCache(
+    'session',
+    z.object({ account: entityIdSchema, expiresAt: z.number() }),
+  );
+
+  constructor(
+    private readonly deps: Pick<GatewayCallerDeps, 'directory'> & { registry: Pick<Registry, 'get'>; clock: Clock },
+  ) {}
+
+  async account(token: string | undefined): Promise<Account | undefined> {
+    const { directory, registry, clock } = this.deps;
+    if (!token) return undefined;
+    try {
+      const session = this.tokens.open(
+        token,
+        ({ payload, signer }) => payload.expiresAt > clock.now() && registry.get(signer) !== undefined,
+      );
+      return session && directory.byId(session.account);
+    } catch (error) {
+      if (isDomainError(error)) return undefined;
+      throw error;
+    }
+  }
+}

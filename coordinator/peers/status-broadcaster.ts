@@ -1,0 +1,79 @@
+/**
+ * Broadcasts peer status changes to all nodes. Only significant changes are sent, because sending all loads to all
+ * nodes would scale quadratically.
+ */
+
+import type { PeerStatus } from '../../protocol/calls/register.js';
+import { isSignificantFreeSpaceChange } from '../../protocol/membership/announcement.js';
+import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import type { Peer } from '../members/peer.js';
+
+/** Above this many connected nodes, changes are batched, since all nodes change together after a restart. */
+const UNBATCHED_NODES_MAX = 50;
+
+export interface PeerStatusBroadcasterDeps {
+  clock: Pick<Clock, 'after'>;
+  /** Returns the number of connected nodes. */
+  listeners(): number;
+  tell(statuses: PeerStatus[]): void;
+}
+
+export class PeerStatusBroadcaster {
+  /** The latest broadcast status of each peer. */
+  private readonly lastSent = new Map<string, PeerStatus>();
+  /** Peers whose status is waiting to be broadcast. */
+  private readonly pending = new Set<string>();
+  private cancel: Cancel | undefined;
+
+  constructor(private readonly deps: PeerStatusBroadcasterDeps) {}
+
+  changed(peer: Peer): void {
+    const { peerId } = peer.record;
+    const status = toPeerStatus(peer);
+    const told = this.lastSent.get(peerId);
+    if (told !== undefined && !isSignificant(told, status)) return;
+    this.lastSent.set(peerId, status);
+    this.pending.add(peerId);
+    const connected = this.deps.listeners();
+    if (connected <= UNBATCHED_NODES_MAX) this.tell();
+    else this.cancel ??= this.deps.clock.after(connected, () => this.tell());
+  }
+
+  stop(): void {
+    this.cancel?.();
+  }
+
+  private tell(): void {
+    this.cancel?.();
+    this.cancel = undefined;
+    const statuses = [...this.pending].flatMap((peerId) => this.lastSent.get(peerId) ?? []);
+    this.pending.clear();
+    this.deps.tell(statuses);
+  }
+}
+
+/** Whether a status change is worth broadcasting. Job counts and small changes in free space are ignored. */
+function isSignificant(told: PeerStatus, now: PeerStatus): boolean {
+  const lasting = ({ freeBytes: _, queued: __, running: ___, ...rest }: PeerStatus) => JSON.stringify(rest);
+  return lasting(told) !== lasting(now) || isSignificantFreeSpaceChange(told.freeBytes, now.freeBytes);
+}
+
+export function toPeerStatus(peer: Peer): PeerStatus {
+  const { record, load } = peer;
+  return {
+    peerId: record.peerId,
+    state: record.state,
+    ...(record.last ? { boot: record.last.boot, storeId: record.last.storeId } : {}),
+    routable: peer.routable,
+    ...(peer.awayUntil === undefined ? {} : { awayUntil: Math.round(peer.awayUntil) }),
+    addresses: record.addresses.slice(0, 32),
+    publicUrl: peer.url.verified ? record.publicUrl : null,
+    ...(record.readsGuests ? { readsGuests: true } : {}),
+    ...(record.last ? { version: record.version } : {}),
+    capacityBytes: record.capacityBytes,
+    freeBytes: load?.freeBytes ?? 0,
+    slots: load?.slots ?? 0,
+    queued: load?.queued ?? 0,
+    running: load?.running ?? 0,
+  };
+}

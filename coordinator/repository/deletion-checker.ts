@@ -1,0 +1,53 @@
+/**
+ * Decides which blobs are no longer referenced anywhere in the network, for the repository and for holders that ask.
+ * The repository has every account log, and each member reports up to what time it has delivered its entries.
+ */
+import type { RetainedBlob } from '../../protocol/blobs/blob.js';
+import {
+  type BlobDeletionContext,
+  type BlobDeletionDecision,
+  clampFutureTimestamps,
+  type DeletionClock,
+  decideBlobDeletion,
+} from '../../protocol/deletion/decision.js';
+import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import type { MemberLogDeliveryReports } from './reports.js';
+
+export interface RepositoryDeletionCheckerDeps {
+  accounts: () => Pick<AccountLog, 'needs'>;
+  reports: Pick<MemberLogDeliveryReports, 'list'>;
+  clock: DeletionClock;
+}
+
+export class RepositoryDeletionChecker implements BlobDeletionPolicy {
+  constructor(
+    private readonly deps: RepositoryDeletionCheckerDeps,
+    private readonly options: { graceMs: number },
+  ) {}
+
+  judge(blobs: readonly Omit<RetainedBlob, 'size'>[]): Promise<BlobDeletionDecision[]> {
+    return this.judgeFor(blobs, { graceMs: this.options.graceMs, busySince: undefined });
+  }
+
+  async judgeFor(
+    blobs: readonly Omit<RetainedBlob, 'size'>[],
+    holder: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
+  ): Promise<BlobDeletionDecision[]> {
+    const { accounts, reports, clock } = this.deps;
+    // Take the reports before reading the index, so that the index includes everything that they cover.
+    const context = { ...holder, now: clock.now(), reports: reports.list() };
+    const decisions: BlobDeletionDecision[] = [];
+    for (const { blob, keptAt } of blobs) {
+      const { neededBy, endedAt } = await accounts().needs.of(blob);
+      decisions.push(
+        decideBlobDeletion(clampFutureTimestamps({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), context),
+      );
+    }
+    return decisions;
+  }
+
+  async mayGo({ blob }: RetainedBlob): Promise<boolean> {
+    return (await this.deps.accounts().needs.of(blob)).neededBy.size === 0;
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Copies an anonymous user's data into the account that the user signs in to, by replaying the log entries with new ids
+ * (an id belongs to only one account). The new ids derive from the old ones, so the copy can be repeated after a crash.
+ * Unfinished jobs restart, except uploads: only the upload job has the file, so callers wait for it.
+ */
+
+import type { AccountLogEntry, DraftEntry, JsonObject } from '../../protocol/account/entry.js';
+import { getWriteStamp } from '../../protocol/account/entry.js';
+import { RECORD_KIND_DEFINITIONS, type RecordKind } from '../../protocol/account/kinds.js';
+import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { parseSegmentKey } from '../../protocol/log/namespaces.js';
+import { deriveEntityId } from '../../protocol/wire/ids.js';
+import { isUploadJob } from '../data/datasets/job-state.js';
+
+/** Record kinds that describe the account itself and are not copied. */
+const EXCLUDED_KINDS: readonly RecordKind[] = [
+  'account',
+  'key',
+  'session',
+  'identity',
+  'impersonation',
+  'upload',
+  'jobNotice',
+];
+const COPIED_KINDS = (Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]).filter(
+  (kind) => !EXCLUDED_KINDS.includes(kind),
+);
+const EXCLUDED_ENTRY_TYPES = new Set(
+  EXCLUDED_KINDS.flatMap((kind) => Object.keys(RECORD_KIND_DEFINITIONS[kind].entries)),
+);
+const ENTITY_ID = /\b[0-9a-f]{16}\b/g;
+
+export function hasUploadInProgress(view: AccountView): boolean {
+  return view.openJobs().some(isUploadJob);
+}
+
+/** Prepares an `AccountLog.append` callback that copies the data of `from` into `to`, unless already copied. */
+export async function prepareAnonymousDataCopy(
+  log: Pick<AccountLog, 'vector' | 'entry' | 'view'>,
+  from: string,
+  to: string,
+): Promise<(now: AccountView) => DraftEntry[]> {
+  const entries = (await readAllEntries(log, from)).filter(({ type }) => !EXCLUDED_ENTRY_TYPES.has(type));
+  const view = await log.view(from);
+  const ids = new Map<string, string>();
+  for (const kind of COPIED_KINDS) for (const { id } of view.list(kind)) ids.set(id, deriveCopyId(id, to));
+  ids.set(from, to);
+  // Replace ids inside strings too, because form input is stored verbatim.
+  const renamed = (payload: JsonObject): JsonObject =>
+    JSON.parse(JSON.stringify(payload).replace(ENTITY_ID, (id) => ids.get(id) ?? id));
+  const current = view.get('account', from)?.currentHistory ?? [...view.list('history')].at(-1)?.id;
+  return (now) => {
+    const histories = [...view.list('history')].map(({ id }) => ids.get(id) ?? id);
+    if (histories.some((id) => now.get('history', id))) return [];
+    const access = now.get('account', to)?.newAccess;
+    const drafts = entries.map(({ type, payload }) => ({ type, payload: renamed(payload) }));
+    // Apply the target account's default access roles, as for data that its user creates.
+    if (access?.length) {
+      for (const id of histories) drafts.push({ type: 'history.updated', payload: { id, newAccess: [...access] } });
+      for (const { id } of view.list('dataset')) {
+        drafts.push({ type: 'dataset.updated', payload: { id: ids.get(id) ?? id, access: [...access] } });
+      }
+    }
+    if (current)
+      drafts.push({ type: 'account.updated', payload: { id: to, currentHistory: ids.get(current) ?? null } });
+    return drafts;
+  };
+}
+
+/** The anonymous accounts whose histories were copied into the account of `view`. */
+export async function* findMergedAnonymousAccounts(
+  log: Pick<AccountLog, 'census' | 'view'>,
+  view: AccountView,
+): AsyncIterable<string> {
+  for await (const counted of log.census.all()) {
+    const record = await log.census.recordOf(counted);
+    if (record === undefined || !isAnonymousAccount(record)) continue;
+    const histories = [...(await log.view(record.id, { inPassing: true })).list('history')];
+    if (histories.some(({ id }) => view.get('history', deriveCopyId(id, view.account)))) yield record.id;
+  }
+}
+
+function deriveCopyId(id: string, by: string): string {
+  return deriveEntityId(id, 'taken along by', by);
+}
+
+async function readAllEntries(log: Pick<AccountLog, 'vector' | 'entry'>, account: string): Promise<AccountLogEntry[]> {
+  const entries: AccountLogEntry[] = [];
+  for (const [text, { seq: last }] of Object.entries(await log.vector(account))) {
+    const key = parseSegmentKey(text);
+    for (let seq = 1; key !== undefined && seq <= last; seq += 1) {
+      const entry = await log.entry(key, seq);
+      if (entry !== undefined) entries.push(entry);
+    }
+  }
+  return entries.sort((a, b) => (getWriteStamp(a) < getWriteStamp(b) ? -1 : 1));
+}

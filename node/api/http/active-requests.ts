@@ -1,0 +1,25 @@
+/** Reports when requests start and finish, so that the node does not move an account while its user is active. */
+import type { RouteFile } from './route-file.js';
+
+export interface ActiveRequestInfo {
+  account: string | undefined;
+  /** Whether the request comes from a browser session rather than a script. */
+  isPage: boolean;
+  /** Whether the request counts as user activity. A browser's GET does not, because open pages poll automatically. */
+  isWork: boolean;
+}
+
+/** Called when a request starts. The returned function is called once, when the request finishes or is aborted. */
+export type OnRequest = (info: ActiveRequestInfo) => () => void;
+
+export function trackActiveRequests(onRequest: OnRequest): RouteFile {
+  return (app) => {
+    app.addHook('onRequest', ({ caller, method }, { raw }, done) => {
+      // If the client disconnected during authentication, no `close` event will follow.
+      if (caller === undefined || raw.destroyed) return done();
+      const isPage = caller.via === 'session';
+      raw.once('close', onRequest({ account: caller.account, isPage, isWork: !isPage || method !== 'GET' }));
+      done();
+    });
+  };
+}

@@ -1,0 +1,209 @@
+/**
+ * Traverses the elements of nested collections, and derives the ids by which Galaxy's clients refer to elements
+ * (`dce`). An element is not a separate record: its id is derived from the collection id and its index, so it is the
+ * same on every node.
+ */
+import { createHash } from 'node:crypto';
+import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
+
+/** One position in a collection, with the dataset or nested collection at that position. */
+export interface CollectionSlot {
+  /** The element's id. It is a hash, computed on access because few callers need it. */
+  readonly id: string;
+  index: number;
+  identifier: string;
+  /** The element's dataset. If `collection` is undefined too, the element's record has not reached this node. */
+  dataset?: DatasetRecord;
+  collection?: CollectionRecord;
+}
+
+/** Maximum depth to which nested collections are traversed. */
+export const COLLECTION_NESTING_MAX = 8;
+
+export function listCollectionSlots(view: AccountView, record: CollectionRecord): CollectionSlot[] {
+  return [...iterateCollectionSlots(view, record)];
+}
+
+/** Lazily iterates over a collection's elements from index `from` to `to` (exclusive). */
+export function* iterateCollectionSlots(
+  view: AccountView,
+  record: CollectionRecord,
+  from = 0,
+  to?: number,
+): Iterable<CollectionSlot> {
+  for (const [at, { identifier, kind, id }] of record.elements.slice(from, to).entries()) {
+    const index = from + at;
+    const place: CollectionSlot = {
+      get id() {
+        return elementIdCache.get(record)?.[index] ?? deriveElementId(record.id, index);
+      },
+      index,
+      identifier,
+    };
+    if (kind === 'dataset') {
+      const dataset = view.get('dataset', id);
+      if (dataset) place.dataset = dataset;
+    } else {
+      const collection = view.get('collection', id);
+      if (collection) place.collection = collection;
+    }
+    yield place;
+  }
+}
+
+/** Iterates over all datasets of a collection in order, including nested ones. Duplicates are not removed. */
+export function* iterateCollectionDatasets(
+  view: AccountView,
+  record: CollectionRecord,
+  depth = 0,
+): Iterable<DatasetRecord> {
+  for (const { kind, id } of record.elements) {
+    if (kind === 'dataset') {
+      const dataset = view.get('dataset', id);
+      if (dataset) yield dataset;
+    } else if (depth < COLLECTION_NESTING_MAX) {
+      const inner = view.get('collection', id);
+      if (inner) yield* iterateCollectionDatasets(view, inner, depth + 1);
+    }
+  }
+}
+
+/** Yields the collection itself, then all its nested collections. */
+export function* iterateNestedCollections(
+  view: AccountView,
+  record: CollectionRecord,
+  depth = 0,
+): Iterable<CollectionRecord> {
+  yield record;
+  if (depth >= COLLECTION_NESTING_MAX) return;
+  for (const { kind, id } of record.elements) {
+    const inner = kind === 'collection' ? view.get('collection', id) : undefined;
+    if (inner) yield* iterateNestedCollections(view, inner, depth + 1);
+  }
+}
+
+/** Finds an element by id in any collection of the account, along with its top-level collection. */
+export function findCollectionSlot(
+  view: AccountView,
+  id: string,
+): { place: CollectionSlot; outer: CollectionRecord } | undefined {
+  for (const record of view.list('collection')) {
+    const index = idsOf(record).indexOf(id);
+    const [place] = index < 0 ? [] : iterateCollectionSlots(view, record, index, index + 1);
+    if (place) return { place, outer: outermost(view, record) };
+  }
+  return undefined;
+}
+
+function outermost(view: AccountView, record: CollectionRecord): CollectionRecord {
+  let outer = record;
+  for (let depth = 0; depth < COLLECTION_NESTING_MAX && outer.parent !== undefined; depth += 1) {
+    const next = view.get('collection', outer.parent);
+    if (next === undefined) break;
+    outer = next;
+  }
+  return outer;
+}
+
+/**
+ * Returns the ids of the jobs that produce a collection: the elements' jobs for an implicit collection, one job for a
+ * tool output, and none for a user-built collection.
+ */
+export function getProducingJobIds(view: AccountView, record: CollectionRecord): Set<string> {
+  return new Set(Array.from(iterateJobProducedParts(view, record), ({ job }) => job as string));
+}
+
+/**
+ * Yields the outermost parts of a collection that a job produced. Datasets inside such a part may be copies from
+ * earlier jobs.
+ */
+export function* iterateJobProducedParts(
+  view: AccountView,
+  record: CollectionRecord,
+  isMapped = record.implicit ?? false,
+  depth = 0,
+): Iterable<DatasetRecord | CollectionRecord> {
+  if (record.job !== undefined) {
+    yield record;
+    return;
+  }
+  for (const { kind, id } of record.elements) {
+    const dataset = kind === 'dataset' && isMapped ? view.get(kind, id) : undefined;
+    if (dataset?.job !== undefined) yield dataset;
+    const inner = kind === 'collection' && depth < COLLECTION_NESTING_MAX ? view.get(kind, id) : undefined;
+    if (inner) yield* iterateJobProducedParts(view, inner, isMapped, depth + 1);
+  }
+}
+
+export type PopulatedState = { is: 'ok' } | { is: 'new' } | { is: 'failed'; reason: string };
+
+/**
+ * Returns Galaxy's populated state: whether the collection's elements are known. Discovered elements are known once
+ * their job has finished. Missing element records may still arrive while any of the collection's jobs is unfinished;
+ * afterwards they count as a failure.
+ */
+export function getPopulatedState(view: AccountView, record: CollectionRecord): PopulatedState {
+  let failed: PopulatedState | undefined;
+  if (countMissingSheetRows(record) > 0) {
+    failed = {
+      is: 'failed',
+      reason: `${countMissingSheetRows(record)} of its ${record.rowCount} rows have not reached this node yet.`,
+    };
+  }
+  for (const one of iterateNestedCollections(view, record)) {
+    const missing = countMissingElements(view, one);
+    if (missing > 0) {
+      const isInProgress = [...getProducingJobIds(view, record)].some((id) => {
+        const job = view.get('job', id);
+        return job === undefined || (job.outcome === undefined && !job.cancelled);
+      });
+      if (isInProgress) return { is: 'new' };
+      const reason = `${missing} of its ${one.elements.length} elements are missing: their jobs were not accepted, or have not reached this node yet.`;
+      failed ??= { is: 'failed', reason };
+    }
+    if (!one.discovered || one.job === undefined) continue;
+    const job = view.get('job', one.job);
+    // Elements without a job outcome come from a run whose entries have only partly arrived.
+    if (job !== undefined && job.outcome === undefined && !job.cancelled) return { is: 'new' };
+    if (one.elements.length > 0) continue;
+    if (job === undefined) return { is: 'new' };
+    if (job.outcome?.state === 'ok' || job.outcome?.state === 'skipped') continue;
+    failed ??= {
+      is: 'failed',
+      reason:
+        job.outcome?.message || 'The job that should have created the elements of this collection did not succeed.',
+    };
+  }
+  return failed ?? { is: 'ok' };
+}
+
+/** Counts the rows of a large sample sheet whose log entries have not reached this node. */
+export function countMissingSheetRows({ rowCount = 0, rows = [] }: CollectionRecord): number {
+  return Math.max(0, rowCount - rows.length);
+}
+
+/** Cache of the collections whose elements all have records. Records never disappear, so it stays valid. */
+const completeCollections = new WeakSet<CollectionRecord>();
+
+function countMissingElements(view: AccountView, record: CollectionRecord): number {
+  if (completeCollections.has(record)) return 0;
+  const missing = record.elements.filter(({ kind, id }) => view.get(kind, id) === undefined).length;
+  if (missing === 0) completeCollections.add(record);
+  return missing;
+}
+
+/** Cached element ids of each collection record. Records are immutable, so the ids never become stale. */
+const elementIdCache = new WeakMap<CollectionRecord, readonly string[]>();
+
+function idsOf(record: CollectionRecord): readonly string[] {
+  let ids = elementIdCache.get(record);
+  if (ids === undefined) {
+    ids = record.elements.map((_, index) => deriveElementId(record.id, index));
+    elementIdCache.set(record, ids);
+  }
+  return ids;
+}
+
+function deriveElementId(collection: string, index: number): string {
+  return createHash('sha256').update(`element:${collection}:${index}`).digest('hex').slice(0, 16);
+}

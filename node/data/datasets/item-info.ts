@@ -1,0 +1,289 @@
+/**
+ * Computes the current state of datasets and collections. None of it is stored: state, size and content are derived
+ * from the job's outcome (or from the record, for a copy), so merging two logs cannot leave a state that contradicts
+ * the content.
+ */
+import type { DatasetContent } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import {
+  type AccountView,
+  type CollectionRecord,
+  type DatasetRecord,
+  getDatasetContent,
+  getHistoryItemNumber,
+  getMergedMetadata,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
+import {
+  getPopulatedState,
+  getProducingJobIds,
+  iterateCollectionDatasets,
+  type PopulatedState,
+} from '../collections/traversal.js';
+import { findProducingJob } from '../provenance/lineage.js';
+import { getJobState, isUploadJob, type JobState, type LocalJobState } from './job-state.js';
+
+export const DATASET_STATES = [
+  'new',
+  'upload',
+  'queued',
+  'running',
+  'ok',
+  'empty',
+  'error',
+  'paused',
+  'setting_metadata',
+  'failed_metadata',
+  'deferred',
+  'discarded',
+] as const;
+
+export type DatasetState = (typeof DATASET_STATES)[number];
+
+/** Terminal dataset states, which only change through a user action. */
+export const TERMINAL_DATASET_STATES: ReadonlySet<DatasetState> = new Set([
+  'ok',
+  'empty',
+  'error',
+  'failed_metadata',
+  'deferred',
+  'discarded',
+]);
+
+/** In-memory state of the jobs that this node is processing. */
+export interface JobActivity {
+  /** PeerId of this node. If undefined, all linked files are assumed to be on this node. */
+  readonly node?: string | undefined;
+  local(job: string): LocalJobState | undefined;
+  /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
+  touchedAt(job: string): number;
+  /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
+  follow?(account: string, follower: JobActivityListener): void;
+}
+
+/** An empty `JobActivity`, for callers that do not need the state of unfinished jobs. */
+export const NO_JOB_ACTIVITY: JobActivity = { local: () => undefined, touchedAt: () => 0 };
+
+export interface JobActivityListener {
+  /** Called when `JobActivity.local` or `JobActivity.touchedAt` may have changed for the job. */
+  jobMoved(job: string): void;
+}
+
+export interface DatasetInfo {
+  kind: 'dataset';
+  record: DatasetRecord;
+  id: string;
+  hid: number;
+  state: DatasetState;
+  content: DatasetContent | undefined;
+  extension: string;
+  genomeBuild: string;
+  size: number;
+  info: string;
+  /** Display name of the node that has the dataset's linked file, if that is not this node. */
+  staysAt: string | undefined;
+  metadata: JsonObject;
+  job: JobRecord | undefined;
+  deleted: boolean;
+  purged: boolean;
+  visible: boolean;
+  tags: readonly string[];
+  updatedAt: number;
+}
+
+export interface CollectionInfo {
+  kind: 'collection';
+  record: CollectionRecord;
+  id: string;
+  hid: number;
+  /** Number of datasets in each state, including those in nested collections. */
+  states: Partial<Record<DatasetState, number>>;
+  /** Number of jobs in each state, among the jobs that produce the collection. */
+  jobs: Partial<Record<JobState, number>>;
+  population: PopulatedState;
+  state: DatasetState;
+  extensions: string[];
+  genomeBuilds: string[];
+  elementsDeleted: number;
+  deleted: boolean;
+  visible: boolean;
+  tags: readonly string[];
+  updatedAt: number;
+}
+
+export type HistoryItemInfo = DatasetInfo | CollectionInfo;
+
+export function getDatasetState(view: AccountView, dataset: DatasetRecord, activity: JobActivity): DatasetState {
+  const content = getDatasetContent(view, dataset);
+  // The account log marks a zero-byte file as `empty`. Galaxy calls it `ok`, and its clients reject any other state.
+  if (content) return content.deferred ? 'deferred' : content.state === 'empty' ? 'ok' : content.state;
+  const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
+  if (job === undefined) return dataset.job === undefined ? 'empty' : 'new';
+  return stateWithoutContent(getJobState(job, activity.local(job.id)));
+}
+
+/** Maps a job's state to the state of an output for which the job has reported no content. */
+function stateWithoutContent(state: JobState): DatasetState {
+  switch (state) {
+    case 'new':
+    case 'waiting':
+      return 'new';
+    case 'queued':
+    case 'running':
+    case 'paused':
+      return state;
+    case 'deleted':
+    case 'stopped':
+    case 'skipped':
+      return 'discarded';
+    // The job finished without reporting this output.
+    case 'ok':
+    case 'error':
+    case 'failed':
+      return 'error';
+  }
+}
+
+const UNDECIDED = new Set(['auto', '_sniff_', '']);
+
+export function getDatasetInfo(view: AccountView, record: DatasetRecord, activity: JobActivity): DatasetInfo {
+  const content = getDatasetContent(view, record);
+  const producer = findProducingJob(view, record);
+  const job = producer && view.get('job', producer.job);
+  // A finished copy may be shared without its original, so do not expose the original job's messages on it.
+  const reporting = record.copiedFrom !== undefined && record.content ? undefined : job;
+  const linked = content?.linked;
+  const isLocal = linked === undefined || activity.node === undefined || linked.node === activity.node;
+  const staysAt = isLocal ? undefined : linked.nodeName;
+  return {
+    kind: 'dataset',
+    record,
+    id: record.id,
+    hid: getHistoryItemNumber(record),
+    state: getDatasetState(view, record, activity),
+    content,
+    extension: UNDECIDED.has(record.extension) ? (content?.extension ?? record.extension) : record.extension,
+    genomeBuild: record.genomeBuild ?? '?',
+    size: content?.size ?? 0,
+    info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
+    staysAt,
+    metadata: getMergedMetadata(content, record),
+    job,
+    deleted: record.purged || (record.deleted ?? false),
+    purged: record.purged,
+    visible: record.visible ?? true,
+    tags: record.tags ?? [],
+    updatedAt: Math.max(record.applied, job?.applied ?? 0, job ? activity.touchedAt(job.id) : 0),
+  };
+}
+
+function withLink(content: DatasetContent | undefined, staysAt: string | undefined, info: string): string {
+  if (content?.linked === undefined) return info;
+  const text =
+    staysAt === undefined
+      ? `Linked to ${content.linked.uri}. The file was not copied, so there is no other copy.`
+      : `The data is only available at ${staysAt}, because the file there was linked instead of copied.`;
+  return [text, info].filter(Boolean).join('\n');
+}
+
+/** Returns a dataset's info text. A tool job's message applies to all outputs, but each uploaded file has its own. */
+function infoOf(content: DatasetContent | undefined, job: JobRecord | undefined): string {
+  if (content && job && isUploadJob(job)) return content.info;
+  return getJobOutcomeMessage(job) || content?.info || '';
+}
+
+/** Returns the reason why a job is blocked or paused, so that the user can resolve it; otherwise an empty string. */
+function getWaitReason(job: JobRecord | undefined, activity: JobActivity): string {
+  const local = job && activity.local(job.id);
+  if (!job || local === undefined || job.outcome) return '';
+  return local.notice ?? (getJobState(job, local) === 'paused' ? local.reason : '');
+}
+
+/** Number of trailing stderr lines shown with a failed dataset. The cause is usually in the last lines. */
+const REASON_LINES = 5;
+const REASON_CHARS = 500;
+
+/** Returns a finished job's message for its datasets. For a failed job, this includes the end of the tool's stderr. */
+export function getJobOutcomeMessage(job: JobRecord | undefined): string {
+  const { state, message = '', stderr = '' } = job?.outcome ?? {};
+  if (state !== 'error') return message;
+  const lines = stderr.split('\n').filter((line) => line.trim() !== '' && !message.includes(line.trim()));
+  const text = lines.slice(-REASON_LINES).join('\n').slice(-REASON_CHARS);
+  return [message, text].filter(Boolean).join('\n');
+}
+
+export function getCollectionInfo(view: AccountView, record: CollectionRecord, activity: JobActivity): CollectionInfo {
+  const states: Partial<Record<DatasetState, number>> = {};
+  const extensions = new Set<string>();
+  const genomeBuilds = new Set<string>();
+  let elementsDeleted = 0;
+  let updatedAt = record.applied;
+  for (const dataset of iterateCollectionDatasets(view, record)) {
+    const facts = getDatasetInfo(view, dataset, activity);
+    states[facts.state] = (states[facts.state] ?? 0) + 1;
+    extensions.add(facts.extension);
+    genomeBuilds.add(facts.genomeBuild);
+    if (facts.deleted) elementsDeleted += 1;
+    updatedAt = Math.max(updatedAt, facts.updatedAt);
+  }
+  const jobStates: Partial<Record<JobState, number>> = {};
+  for (const id of getProducingJobIds(view, record)) {
+    const job = view.get('job', id);
+    if (job === undefined) continue;
+    const state = getJobState(job, activity.local(id));
+    jobStates[state] = (jobStates[state] ?? 0) + 1;
+    updatedAt = Math.max(updatedAt, job.applied, activity.touchedAt(id));
+  }
+  const population = getPopulatedState(view, record);
+  return {
+    kind: 'collection',
+    record,
+    id: record.id,
+    hid: getHistoryItemNumber(record),
+    states,
+    jobs: jobStates,
+    population,
+    state: worst(population.is === 'ok' ? states : { ...states, ...predictElementStates(jobStates) }),
+    extensions: [...extensions].sort(),
+    genomeBuilds: [...genomeBuilds].sort(),
+    elementsDeleted,
+    deleted: record.deleted ?? false,
+    visible: record.visible ?? true,
+    tags: record.tags ?? [],
+    updatedAt,
+  };
+}
+
+/** Derives dataset states from job states, for collection elements that have not been discovered yet. */
+function predictElementStates(jobs: Partial<Record<JobState, number>>): Partial<Record<DatasetState, number>> {
+  return Object.fromEntries(
+    (Object.keys(jobs) as JobState[]).filter((state) => state !== 'ok').map((state) => [stateWithoutContent(state), 1]),
+  );
+}
+
+/** Precedence of states when summarising several datasets: errors first, then unfinished states. */
+const STATE_PRECEDENCE: readonly DatasetState[] = [
+  'error',
+  'failed_metadata',
+  'paused',
+  'running',
+  'setting_metadata',
+  'upload',
+  'queued',
+  'new',
+  'discarded',
+  'deferred',
+];
+
+function worst(states: Partial<Record<DatasetState, number>>): DatasetState {
+  return STATE_PRECEDENCE.find((state) => (states[state] ?? 0) > 0) ?? 'ok';
+}
+
+/** Returns all datasets and collections of a history, with their computed state. */
+export function getHistoryItems(view: AccountView, history: string, activity: JobActivity): HistoryItemInfo[] {
+  const { datasets, collections } = view.items(history);
+  return [
+    ...datasets.map((record) => getDatasetInfo(view, record, activity)),
+    ...collections.map((record) => getCollectionInfo(view, record, activity)),
+  ];
+}

@@ -1,0 +1,85 @@
+/**
+ * The indexes of one account's histories. Each is built on first use, and all are released with the account view. They
+ * track changes to the view and in-memory job state changes. See docs/design/decisions/050-running-totals.md.
+ */
+import type { ViewChanges } from '../../../protocol/account/changes.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import type { JobActivity, JobActivityListener } from '../datasets/item-info.js';
+import { type IndexBacklog, processIndexBacklogs } from './backlog.js';
+import { HistoryIndex } from './history-index.js';
+
+export class AccountHistoryIndexes implements JobActivityListener {
+  private readonly indexes = new Map<string, HistoryIndex>();
+  /**
+   * Time of the last local job state change in each history and collection. Tracked even for unindexed histories,
+   * because lists are sorted by it.
+   */
+  private readonly touched = { history: new Map<string, number>(), collection: new Map<string, number>() };
+
+  constructor(private readonly deps: { view: AccountView; changes: ViewChanges; activity: JobActivity }) {
+    for (const job of deps.changes.openJobIds()) if (deps.activity.touchedAt(job) > 0) this.jobMoved(job);
+  }
+
+  of(history: string): HistoryIndex {
+    let index = this.indexes.get(history);
+    if (index === undefined) {
+      const { view, activity, changes } = this.deps;
+      const touchedAt = (collection: string) => this.touched.collection.get(collection) ?? 0;
+      index = new HistoryIndex({ view, activity, touchedAt }, history, changes.followItems(history));
+      this.indexes.set(history, index);
+    }
+    return index;
+  }
+
+  touchedAt(history: string): number {
+    return this.touched.history.get(history) ?? 0;
+  }
+
+  jobMoved(job: string): void {
+    const at = this.deps.activity.touchedAt(job);
+    for (const { kind, id, history } of this.deps.changes.itemsBehind(job)) {
+      this.indexes.get(history)?.changed[kind].add(id);
+      raise(this.touched.history, history, at);
+      if (kind === 'collection') raise(this.touched.collection, id, at);
+    }
+  }
+}
+
+function raise(times: Map<string, number>, id: string, at: number): void {
+  if (at > (times.get(id) ?? 0)) times.set(id, at);
+}
+
+/** Cached indexes, keyed by the view's `changes` object, which is replaced when all derived data becomes stale. */
+const indexCache = new WeakMap<JobActivity, WeakMap<ViewChanges, AccountHistoryIndexes>>();
+
+/**
+ * Returns an account's cached history indexes, or undefined if the view or the job activity does not report changes.
+ */
+export function getHistoryIndexes(view: AccountView, activity: JobActivity): AccountHistoryIndexes | undefined {
+  const { changes } = view;
+  if (changes === undefined || activity.follow === undefined) return undefined;
+  const found = indexCache.get(activity)?.get(changes);
+  if (found !== undefined) return found;
+  const tallies = new AccountHistoryIndexes({ view, changes, activity });
+  activity.follow(view.account, tallies);
+  indexCache.set(activity, (indexCache.get(activity) ?? new WeakMap()).set(changes, tallies));
+  return tallies;
+}
+
+/**
+ * Updates the indexes of these histories in batches that yield, so that the next read does not block other requests.
+ */
+export async function refreshHistoryIndexes(
+  histories: readonly { view: AccountView; record: { id: string } }[],
+  activity: JobActivity,
+): Promise<void> {
+  for (const { view } of histories) while (view.changes?.prepareSome()) await yieldToEventLoop();
+  function* backlogs(): Iterable<IndexBacklog> {
+    for (const { view, record } of histories) {
+      const index = getHistoryIndexes(view, activity)?.of(record.id);
+      if (index !== undefined) yield index.backlog;
+    }
+  }
+  await processIndexBacklogs(backlogs());
+}

@@ -1,0 +1,132 @@
+/**
+ * Maintains a complete copy of each of the institution's libraries in the institution's log. This migrates libraries
+ * from earlier versions and preserves users' contributions. It also repeats purges in the logs that this node writes,
+ * because content is only deleted when no log references it.
+ */
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { AccountLogEntry, DraftEntry } from '../../../protocol/account/entry.js';
+import { deriveLibraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { LibraryFinder, type LibraryHost } from './library-finder.js';
+import type { LibraryView } from './library-view.js';
+import {
+  appendInBatches,
+  generateLibraryTransfer,
+  generateMissingLibraryEdits,
+  iterateLibraryRecordIds,
+  type LibraryTransferFilter,
+  wrapAsLibraryCopy,
+} from './transfer.js';
+
+export interface LibraryMirrorDeps {
+  log: Pick<AccountLog, 'append' | 'view' | 'listedFor' | 'onApplied'>;
+  libraryHost: LibraryHost;
+  isStandalone(): boolean;
+  /** Whether mirroring is paused because the node is draining. */
+  isPaused(): boolean;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** Delay before each pass, so that a burst of changes is handled together. */
+const SETTLE_MS = 5000;
+/** Interval for polling for library contributions made on other nodes. */
+const POLL_MS = 5 * 60_000;
+
+export class LibraryMirror implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  /** Ids of the mirrored records and their jobs. A log entry that refers to one of them triggers a pass. */
+  private readonly watched = new Set<unknown>();
+  private unsubscribe: (() => void) | undefined;
+
+  constructor(private readonly deps: LibraryMirrorDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const isRelevant = ({ type, payload }: AccountLogEntry) =>
+      type.startsWith('library') ? type !== 'library.copied' : this.watched.has(payload.history ?? payload.id);
+    this.unsubscribe = this.deps.log.onApplied(({ entries }) => {
+      if (entries.some(isRelevant)) this.wakeup.wake();
+    });
+    this.background.run("mirror the institution's libraries", (signal) => this.run(signal));
+  }
+
+  async stop(): Promise<void> {
+    this.unsubscribe?.();
+    await this.background.stop();
+  }
+
+  private async run(signal: AbortSignal): Promise<void> {
+    const { libraryHost: host, clock, logger } = this.deps;
+    const finder = new LibraryFinder(this.deps);
+    const report = (error: unknown) => {
+      if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'failed to copy a library; will retry');
+      return undefined;
+    };
+    while (!signal.aborted) {
+      await sleep(clock, SETTLE_MS, signal);
+      const libraries = await finder.allHeld().catch(report);
+      for (const { library, account, institution, parts } of libraries ?? []) {
+        const isInvolved = institution === host.ownInstitution() || parts.some((part) => host.isHome(part.account));
+        if (!isInvolved || signal.aborted || this.deps.isPaused()) continue;
+        await finder
+          .open(library, account)
+          .then((view) => view && this.mirror(view, signal))
+          .catch(report);
+      }
+      await this.wakeup.wait(signal, libraries?.length === 0 ? undefined : POLL_MS);
+    }
+  }
+
+  private async mirror(view: LibraryView, signal: AbortSignal): Promise<void> {
+    const { log, libraryHost: host } = this.deps;
+    const own = host.ownInstitution();
+    for (const part of view.parts) {
+      if (part.account === own || host.isHome(part.account)) {
+        await appendInBatches(log, part.account, this.purges(view, part), signal);
+      }
+    }
+    // A second copy on a standalone node would protect nothing, and older members would not keep the copy's files.
+    if (this.deps.isStandalone() || !host.isUpgraded()) return;
+    if (view.institution === own && !host.isLocalOnly?.(view.account)) {
+      await appendInBatches(log, own, this.copies(view, await log.view(own)), signal);
+    }
+  }
+
+  private *purges(view: LibraryView, part: AccountView): Iterable<DraftEntry[]> {
+    for (const id of iterateLibraryRecordIds(view)) {
+      const dataset = view.get('dataset', id);
+      this.watched.add(id).add(dataset?.job ?? id);
+      yield dataset?.purged && part.get('dataset', id)?.purged === false
+        ? [createDraftEntry('dataset.purged', { id })]
+        : [];
+    }
+  }
+
+  private *copies(view: LibraryView, copy: AccountView): Iterable<DraftEntry[]> {
+    const { library, account: curator } = view;
+    const link = deriveLibraryLinkId(library, copy.account);
+    if (curator !== copy.account && copy.get('libraryLink', link)?.curator !== curator) {
+      yield [createDraftEntry('library.linked', { id: link, library, curator })];
+    }
+    const includes: LibraryTransferFilter = (kind, id) => {
+      const holder = view.holderOf(kind, id);
+      if (holder === undefined || this.deps.libraryHost.isLocalOnly?.(holder.account)) return false;
+      const dataset = view.get('dataset', id);
+      if (dataset !== undefined && getDatasetContent(view, dataset) === undefined) return false;
+      return (holder.get(kind, id)?.writtenAt ?? 0) > (copy.get(kind, id)?.writtenAt ?? -1);
+    };
+    for (const drafts of generateLibraryTransfer(view, curator, { into: copy.account, library, includes }))
+      yield drafts.map(wrapAsLibraryCopy);
+    yield* generateMissingLibraryEdits(view, copy);
+  }
+}

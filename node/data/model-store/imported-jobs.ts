@@ -1,0 +1,244 @@
+/**
+ * Imports an archive's jobs, which record the tool and parameters behind each dataset. All are imported as finished,
+ * whatever their state in the archive, so none is run automatically.
+ */
+
+import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
+import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
+import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
+import type { ArchiveIds } from './archive-ids.js';
+import { DISCOVERED_OUTPUT_PREFIX, type JobAttributes } from './attributes.js';
+
+/** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
+const JOB_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
+const OUTPUTS_BYTES_MAX = JOB_BYTES_MAX / 2;
+const IDENTIFIER = '|__identifier__';
+const KEPT_STATES = ['ok', 'deleted', 'skipped'] as const;
+
+export interface ImportedJobs {
+  drafts: DraftEntry[];
+  /** The producing job of each dataset or collection, by new id. A discovered dataset has no output name. */
+  makers: Map<string, { job: string; output?: string }>;
+}
+
+export interface JobImportContext {
+  history: string;
+  now: number;
+  /** PeerId of this node. */
+  node: string;
+  nextId(): string;
+  /** Maps the archive's keys to new ids. */
+  ids: ArchiveIds;
+  /** New ids of the implicit collections, whose elements come from several jobs. */
+  mapped?: ReadonlySet<string>;
+  /** Preassigned job ids, by archive key. */
+  decided?: { jobs: ReadonlyMap<string, string> };
+  timeOf(text: string | null | undefined): number;
+}
+
+/** Builds the log entries for imported jobs. Calls for the same archive must share the map of producing jobs. */
+export function buildImportedJobs(
+  jobs: readonly JobAttributes[],
+  context: JobImportContext,
+  producers: ImportedJobs['makers'] = new Map(),
+): ImportedJobs {
+  const imported: ImportedJobs = { drafts: [], makers: producers };
+  for (const one of jobs) {
+    if (!one.tool_id) continue;
+    const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();
+    const outputs: Record<string, string> = {};
+    let left = JOB_BYTES_MAX;
+    for (const [output, [dataset]] of renamed(one.output_dataset_mapping, context.ids.datasets)) {
+      if (dataset === undefined || imported.makers.has(dataset)) continue;
+      const bytes = getJsonByteLength({ [output]: dataset });
+      if (output.startsWith(DISCOVERED_OUTPUT_PREFIX) || left - bytes < OUTPUTS_BYTES_MAX) {
+        imported.makers.set(dataset, { job: id });
+        continue;
+      }
+      left -= bytes;
+      outputs[output] = dataset;
+      imported.makers.set(dataset, { job: id, output });
+    }
+    /**
+     * Returns the value, or an empty object if it does not fit in the entry, so that the rest of the job is still
+     * imported.
+     */
+    const ifItFits = <T extends object>(value: T): T | Record<string, never> => {
+      const bytes = getJsonByteLength(value);
+      if (bytes > left) return {};
+      left -= bytes;
+      return value;
+    };
+    const lists = [
+      ...renamed(one.output_dataset_collection_mapping, context.ids.collections),
+      ...renamed(one.implicit_output_dataset_collection_mapping, context.ids.inner ?? new Map()),
+    ].flatMap(([name, [list]]): [string, string][] =>
+      list === undefined || context.mapped?.has(list) ? [] : [[name, list]],
+    );
+    for (const [output, list] of lists) imported.makers.set(list, { job: id, output });
+    const outputCollections = ifItFits(Object.fromEntries(lists));
+    const { params: state, inputs } = stateOf(one, context.ids);
+    const createdAt = context.timeOf(one.create_time);
+    const endedAt = Math.max(createdAt, context.timeOf(one.update_time));
+    const params = ifItFits(state);
+    const job = {
+      id,
+      tool: one.tool_id,
+      toolVersion: one.tool_version ?? '',
+      history: context.history,
+      outputs,
+      ...(Object.keys(outputCollections).length > 0 ? { outputCollections } : {}),
+      createdAt,
+    };
+    imported.drafts.push(
+      {
+        type: 'job.submitted',
+        payload: { ...job, params, inputs: ifItFits(Object.fromEntries(inputs)) },
+      },
+      createDraftEntry('job.outcome', outcomeOf(one, { id, createdAt, endedAt, node: context.node })),
+    );
+  }
+  return imported;
+}
+
+function outcomeOf(
+  one: JobAttributes,
+  { id, createdAt, endedAt, node }: { id: string; createdAt: number; endedAt: number; node: string },
+): JobOutcome {
+  const state = KEPT_STATES.find((known) => known === one.state) ?? 'error';
+  const hadEnded = state !== 'error' || one.state === 'error';
+  const outcome: JobOutcome = {
+    id,
+    epoch: 0,
+    attempt: 1,
+    state,
+    executor: node,
+    exitCode: one.exit_code ?? null,
+    ...(state === 'error' && one.info ? { message: clipText(one.info, 4096) } : {}),
+    ...(hadEnded ? {} : { message: 'The job had not finished when its history was exported.' }),
+    commandLine: clipText(one.command_line ?? '', 16_384),
+    stdout: clipText(one.tool_stdout ?? one.stdout ?? '', 8192),
+    stderr: clipText(one.tool_stderr ?? one.stderr ?? '', 8192),
+    startedAt: createdAt,
+    endedAt,
+    outputs: {},
+  };
+  return shrinkOutcomeToFit(outcome);
+}
+
+/** Translates a job's name-to-keys mapping to new ids, dropping items that are not in the archive. */
+function renamed(
+  mapping: JobAttributes['input_dataset_mapping'],
+  ids: ReadonlyMap<string, string>,
+): [name: string, datasets: string[]][] {
+  return Object.entries(mapping ?? {}).map(([name, list]) => [
+    name.slice(0, 255),
+    (list ?? []).flatMap((id) => ids.get(String(id)) ?? []),
+  ]);
+}
+
+/**
+ * Returns the job's parameters and inputs with the new ids. Inputs are derived from the parameters, because Galaxy's
+ * mappings also list each dataset of a collection or multiple input, under names that are not parameters.
+ */
+function stateOf(job: JobAttributes, ids: ArchiveIds): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
+  const values = decodedParams(job);
+  const inputs = new Map<string, JsonObject[]>();
+  const listAt = (path: string) => {
+    const list = inputs.get(path) ?? [];
+    inputs.set(path, list);
+    return list;
+  };
+  const own = Object.entries(values).filter(([name]) => !name.endsWith(IDENTIFIER));
+  const params = mapDataReferences(Object.fromEntries(own), (reference, path) => {
+    const list = listAt(path);
+    const found = resolved(reference, ids) ?? mappedDataset(job, reference, path, ids);
+    if (found === undefined) return UNAVAILABLE_INPUT_REF;
+    const { kind, id } = found;
+    list.push({ kind, id });
+    const identifier = reference.element_identifier ?? found.identifier ?? values[path + IDENTIFIER];
+    const src = kind === 'dataset' ? 'hda' : String(reference.src);
+    return { src, id, ...(typeof identifier === 'string' && { element_identifier: identifier }) };
+  });
+  if (inputs.size > 0) return { params, inputs };
+  for (const [kind, mapping] of [
+    ['dataset', job.input_dataset_mapping],
+    ['collection', job.input_dataset_collection_mapping],
+  ] as const) {
+    for (const [name, found] of renamed(mapping, ids[`${kind}s`]))
+      listAt(name).push(...found.map((id) => ({ kind, id })));
+  }
+  return { params, inputs };
+}
+
+type Resolved = { kind: 'dataset' | 'collection'; id: string; identifier?: string } | undefined;
+
+function resolved(reference: JsonObject, ids: ArchiveIds): Resolved {
+  const named = reference.id ?? reference.uuid ?? reference.hid;
+  if (typeof named !== 'string' && typeof named !== 'number') return undefined;
+  const key = String(named);
+  const among = (kind: 'dataset' | 'collection', known: ArchiveIds['inner']): Resolved => {
+    const id = known?.get(key);
+    return id === undefined ? undefined : { kind, id };
+  };
+  switch (reference.src ?? 'hda') {
+    case 'hda':
+      return among('dataset', ids.datasets);
+    case 'hdca':
+      return among('collection', ids.collections);
+    case 'dce':
+      // Version 0.2.0 referred to the nested collection itself, always with its element identifier.
+      return ids.elements?.get(key) ?? ('element_identifier' in reference ? among('collection', ids.inner) : undefined);
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * Resolves an element through the job's dataset mapping. In the export of a copied history, jobs refer to elements of
+ * the original collection, which is absent.
+ */
+function mappedDataset(job: JobAttributes, { src }: JsonObject, path: string, ids: ArchiveIds): Resolved {
+  const mapping = job.input_dataset_mapping ?? {};
+  if (src !== 'dce' || !Object.hasOwn(mapping, path) || Object.hasOwn(mapping, `${path}1`)) return undefined;
+  return resolved({ id: mapping[path]?.[0] ?? null }, ids);
+}
+
+/**
+ * Decodes a job's parameters. Version 0.2.0 JSON-encoded every value; Galaxy does not, so its "1.10" must stay a
+ * string.
+ */
+function decodedParams({ params, galaxy_version: version }: JobAttributes): JsonObject {
+  const plain = (params ?? {}) as JsonObject;
+  if (version != null) return plain;
+  const decoded = Object.entries(plain).map(([name, value]) => [
+    name,
+    typeof value === 'string' ? parseNestedJson(value, 'A parameter of a job in the archive') : undefined,
+  ]);
+  return decoded.every(([, value]) => value !== undefined) ? Object.fromEntries(decoded) : plain;
+}
+
+/**
+ * Converts a Galaxy 19.01 job to the input and output mappings of later versions. `outputName` looks up a dataset by
+ * hid.
+ */
+export function upgradeLegacyJobMappings(
+  job: JobAttributes,
+  outputName: (key: string) => string | null | undefined,
+): JobAttributes {
+  if (job.output_dataset_mapping || !job.output_datasets) return job;
+  const outputs = new Map<string, (string | number | null)[]>();
+  for (const [index, key] of job.output_datasets.entries()) {
+    const name = outputName(String(key));
+    outputs.set(name && !outputs.has(name) ? name : `output${index}`, [key]);
+  }
+  const inputs = Object.entries(job.input_mapping ?? {}).map(([name, key]) => [name, [key]]);
+  return {
+    ...job,
+    input_dataset_mapping: Object.fromEntries(inputs),
+    output_dataset_mapping: Object.fromEntries(outputs),
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * Sniffs and inspects files in a worker thread, because that can block the event loop for up to a second. Small files
+ * are handled inline, which is faster than starting a thread.
+ */
+import { fileURLToPath } from 'node:url';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
+import type { Datatypes, Inspection, InspectLimits } from './datatypes.js';
+import { inspectionErrors } from './inspection-error.js';
+import { detectCompression, readPrefix } from './prefix.js';
+
+export interface InspectionRequest {
+  file: string;
+  /** Options for a full inspection. If absent, the datatype is only sniffed. */
+  inspect?: { extension: string; limits: InspectLimits | undefined };
+}
+
+export type InspectionResponse = { extension: string } | { inspection: Inspection } | { fault: string };
+
+export interface InspectionThreadOptions {
+  /** The thread's script; by default look-main.js beside this file. */
+  entry?: string;
+  wallMs?: number;
+}
+
+/** Uncompressed files up to this size are inspected on the main thread. */
+const INLINE_BYTES_MAX = 32 * 1024;
+const WALL_MS = 60_000;
+const RESOURCES = { maxOldGenerationSizeMb: 1024 };
+
+type Inspector = Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
+
+/** Wraps `datatypes` so that large files are handled in a worker thread. Its methods can throw `datasets/not-seen`. */
+export function createThreadedInspector(
+  { datatypes, clock }: { datatypes: Inspector; clock: Pick<Clock, 'after'> },
+  { entry = fileURLToPath(new URL('./look-main.js', import.meta.url)), wallMs = WALL_MS }: InspectionThreadOptions = {},
+): Inspector {
+  const thread = new WorkerThreadQueue<InspectionRequest, InspectionResponse>(
+    { clock },
+    { entry, wallMs, resourceLimits: RESOURCES },
+  );
+  const send = async (request: InspectionRequest) => {
+    const response = await thread.ask(request);
+    if (typeof response === 'string') throw inspectionErrors('not-seen', { reason: response });
+    if ('fault' in response) throw inspectionErrors('not-seen', { reason: response.fault });
+    return response;
+  };
+  return {
+    get: (extension) => datatypes.get(extension),
+    async sniff(file) {
+      if (await isSmall(file)) return datatypes.sniff(file);
+      const response = await send({ file });
+      if ('extension' in response) return response.extension;
+      throw new Error('unexpected response from the inspection thread');
+    },
+    async inspect(file, extension, limits) {
+      if (await isSmall(file)) return datatypes.inspect(file, extension, limits);
+      const response = await send({ file, inspect: { extension, limits } });
+      if ('inspection' in response) return response.inspection;
+      throw new Error('unexpected response from the inspection thread');
+    },
+  };
+}
+
+async function isSmall(file: string): Promise<boolean> {
+  const { bytes, truncated } = await readPrefix(file, INLINE_BYTES_MAX);
+  return !truncated && detectCompression(bytes) === undefined;
+}

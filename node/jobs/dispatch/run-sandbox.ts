@@ -1,0 +1,67 @@
+/**
+ * Resolves where a job's tool runs (host, sandbox or container) and its set-up code. A tool that must be confined but
+ * cannot be is rejected again at this point, because programs may have been removed since submission.
+ */
+
+import { basename, dirname } from 'node:path';
+import type { JobOutcome } from '../../../protocol/account/entries.js';
+import { toolErrors } from '../../toolbox/errors.js';
+import { condaPrefixes, type RequirementResolver } from '../../toolbox/requirements/requirements.js';
+import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
+import type { SandboxOrContainer } from '../run-spec.js';
+
+export type ProgramResolver = Pick<RequirementResolver, 'refuse'>;
+
+/** Maximum number of packages recorded in a job's outcome. Each takes up to about 150 bytes. */
+const RECORDED_MAX = 40;
+
+/** Describes where a job's programs come from, for its outcome. Includes no local paths. */
+export function describeProgramsUsed(programs: ProgramResolver | undefined, tool: Tool): JobOutcome['programs'] {
+  if (programs === undefined || !tool.requirements?.length) return undefined;
+  const { packages, container } = programs.refuse(tool);
+  const image = container && (container.image.startsWith('/') ? basename(container.image) : container.image);
+  if (packages.length === 0)
+    return image ? [{ name: tool.name, by: 'container', source: image, exact: true }] : undefined;
+  return packages.slice(0, RECORDED_MAX).map(({ name, version, by, prefix, exact = false }) => {
+    const source = image ?? (prefix && basename(prefix));
+    return { name, by, exact, ...(version && { version }), ...(source && { source }) };
+  });
+}
+
+/**
+ * Chooses the tool's sandbox or container and set-up code. `reads` lists the local files that the command uses.
+ * @throws `toolbox/programs`, `toolbox/unconfined`
+ */
+export function resolveRunEnvironment(
+  programs: ProgramResolver | undefined,
+  tool: Tool,
+  command: Pick<PreparedCommand, 'confine'>,
+  reads: readonly string[],
+): { place?: SandboxOrContainer; setUp?: string } {
+  const confine = tool.confine ?? command.confine;
+  if (programs === undefined) {
+    if (confine !== undefined) throw toolErrors('unconfined', { tool: tool.id });
+    return {};
+  }
+  const { id, requirements = [], entryPoints } = tool;
+  const needs = { id, requirements, ...(entryPoints ? { entryPoints } : {}), ...(confine ? { confine } : {}) };
+  const { place, container, setUp, packages } = programs.refuse(needs);
+  const before = setUp === '' ? {} : { setUp };
+  if (place === 'here') return before;
+  if (place === 'sandbox')
+    return { ...before, place: { kind: 'sandbox', reads: [...reads, ...condaPrefixes(packages)] } };
+  if (place === 'nowhere' || container === undefined) throw toolErrors('unconfined', { tool: tool.id });
+  const { readable, engineEnvironment, ...use } = container;
+  // Do not mount the folder of a user-defined tool, because it also contains other users' tools.
+  const toolFolders = confine === undefined ? [dirname(tool.file)] : [];
+  return {
+    ...before,
+    place: {
+      kind: 'container',
+      ...use,
+      reads: [...reads, ...toolFolders, ...readable],
+      confined: confine !== undefined,
+      engineEnvironment: { ...engineEnvironment },
+    },
+  };
+}

@@ -1,0 +1,187 @@
+/**
+ * Schema of a tool's run specification as saved on disk (run-state.ts). A run whose specification is rejected is lost,
+ * so the schema checks only the types of run-spec.ts: it has no ranges and preserves unknown fields.
+ */
+
+import { z } from 'zod';
+import { resolvedPackagesSchema } from '../../../protocol/account/kinds/job.js';
+import { CONTAINER_ENGINES } from '../../toolbox/requirements/requirement-engine.js';
+import type { DiscoverRule, EntryPoint, FailureRule, PreparedCommand } from '../../toolbox/tool.js';
+import { dataManager } from '../../toolbox/wrapper/data-manager-conf.js';
+import type {
+  IsolationSpec,
+  ResourceLimitBackend,
+  RunInputLink,
+  RunLimits,
+  RunOutputSpec,
+  RunSpec,
+  SandboxOrContainer,
+} from '../run-spec.js';
+
+const texts = z.array(z.string());
+const textsByName = z.record(z.string(), z.string());
+/** A number, where null (JSON's form of a non-finite number) is read as 0, as it would be in arithmetic. */
+const numberOrZero = z
+  .number()
+  .nullable()
+  .transform((value) => value ?? 0);
+/** An optional limit, where null (JSON's form of infinity) means no limit. */
+const optionalLimit = z
+  .number()
+  .nullable()
+  .transform((value) => value ?? undefined)
+  .optional();
+
+const severity = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log']), description: z.string() };
+
+const failureRule: z.ZodType<FailureRule> = z.discriminatedUnion('when', [
+  z.looseObject({ when: z.literal('exit-code'), from: numberOrZero, to: numberOrZero, ...severity }),
+  z.looseObject({
+    when: z.literal('output'),
+    source: z.enum(['stdout', 'stderr', 'both']),
+    pattern: z.string(),
+    ...severity,
+  }),
+]);
+
+const entryPoint: z.ZodType<EntryPoint> = z.looseObject({
+  name: z.string(),
+  label: z.string().optional(),
+  port: z.number(),
+  url: z.string(),
+  keepsPath: z.boolean(),
+  pathHeader: z.string().optional(),
+  variables: texts,
+  spot: z.looseObject({ file: z.string(), line: z.number() }),
+});
+
+const command: z.ZodType<PreparedCommand> = z.looseObject({
+  script: z.string(),
+  commandLine: z.string().optional(),
+  configFiles: z.array(z.looseObject({ path: z.string(), text: z.string() })),
+  environment: textsByName,
+  failureRules: z.array(failureRule),
+  versionScript: z.string().optional(),
+  home: z.enum(['job', 'shared']).optional(),
+  providedMetadataFile: z.string().optional(),
+  entryPoints: z.array(entryPoint).optional(),
+  dataManager: dataManager.optional(),
+  confine: z.literal('sandbox').optional(),
+});
+
+const discoverRule: z.ZodType<DiscoverRule> = z.looseObject({
+  pattern: z.string(),
+  directory: z.string(),
+  recurse: z.boolean(),
+  matchRelativePath: z.boolean(),
+  fixedFormat: z.string().exactOptional(),
+  format: z.string(),
+  visible: z.boolean(),
+  assignPrimary: z.boolean(),
+  sortBy: z.enum(['filename', 'name', 'designation', 'dbkey', 'ext']),
+  sortReverse: z.boolean(),
+  sortNumeric: z.boolean(),
+  fromProvidedMetadata: z.boolean(),
+  genomeBuild: z.string().optional(),
+});
+
+const output: z.ZodType<RunOutputSpec> = z.looseObject({
+  name: z.string(),
+  file: z.string(),
+  extension: z.string(),
+  fromWorkDir: z.string().optional(),
+  label: z.string().optional(),
+  metadata: z.record(z.string(), z.json()).optional(),
+  discover: z.array(discoverRule).optional(),
+  precreateFolder: z.boolean().optional(),
+  leavesFiles: z.boolean().optional(),
+});
+
+const collection = z.looseObject({ name: z.string(), collectionType: z.string(), discover: z.array(discoverRule) });
+
+const link: z.ZodType<RunInputLink> = z.looseObject({
+  path: z.string(),
+  target: z.string(),
+  stays: z.looseObject({ name: z.string(), size: z.number(), changedAt: z.number() }).optional(),
+});
+
+const place: z.ZodType<SandboxOrContainer> = z.discriminatedUnion('kind', [
+  z.looseObject({ kind: z.literal('sandbox'), reads: texts }),
+  z.looseObject({
+    kind: z.literal('container'),
+    reads: texts,
+    engine: z.enum(CONTAINER_ENGINES),
+    image: z.string(),
+    pull: z.boolean(),
+    network: z.boolean(),
+    limits: z.boolean(),
+    arguments: texts.optional(),
+    confined: z.boolean(),
+    engineEnvironment: textsByName,
+  }),
+]);
+
+const isolation: z.ZodType<IsolationSpec> = z.looseObject({
+  bubblewrap: z.looseObject({ program: z.string(), ignoresSignals: z.boolean(), disablesUserNamespaces: z.boolean() }),
+  rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
+  blobs: texts,
+  copied: texts.optional(),
+});
+
+/** Saved run limits. File sources are never saved, because they may contain passwords. */
+const limits: z.ZodType<RunLimits> = z.looseObject({
+  memoryMbMax: optionalLimit,
+  coresMax: optionalLimit,
+  processesMax: optionalLimit,
+  outputBytesMax: optionalLimit,
+  walltimeMs: z.number().nullable(),
+  logBytesMax: numberOrZero,
+  killGraceMs: numberOrZero,
+  fetchBytesMax: numberOrZero,
+  minFreeBytes: optionalLimit,
+  privateHosts: texts.optional(),
+});
+
+const bounds: z.ZodType<ResourceLimitBackend> = z.discriminatedUnion('by', [
+  z.looseObject({ by: z.literal('cgroup v2'), folder: z.string() }),
+  z.looseObject({ by: z.literal('cgroup v1'), memory: z.string(), pids: z.string(), cpu: z.string() }),
+  z.looseObject({ by: z.literal('prlimit'), program: z.string() }),
+  z.looseObject({ by: z.literal('none') }),
+]);
+
+/** Schema of a saved tool run. Uploads are not saved, because they restart from the beginning. */
+export const savedRunSpecSchema: z.ZodType<RunSpec> = z.looseObject({
+  job: z.string(),
+  attempt: z.number().int().positive(),
+  request: z.string().optional(),
+  folder: z.string(),
+  work: z.looseObject({
+    kind: z.literal('command'),
+    command,
+    outputs: z.array(output),
+    collections: z.array(collection).optional(),
+    links: z.array(link).optional(),
+    sharedHome: z.string().optional(),
+    validates: z.boolean().optional(),
+    setUp: z.string().optional(),
+    environment: textsByName.optional(),
+    place: place.optional(),
+    isolation: isolation.optional(),
+  }),
+  limits,
+  cores: numberOrZero,
+  memoryMb: numberOrZero,
+  slots: z.number().optional(),
+  batch: z.looseObject({ system: z.literal('slurm'), gpus: numberOrZero, arguments: texts }).optional(),
+  bounds: bounds.optional(),
+  facts: z
+    .looseObject({
+      commandLine: z.string(),
+      inputBlobs: textsByName,
+      programs: resolvedPackagesSchema.optional(),
+      digests: z.looseObject({ tool: z.string(), inputs: z.string() }).optional(),
+      epoch: z.number(),
+      environment: z.string().optional(),
+    })
+    .optional(),
+});

@@ -1,0 +1,134 @@
+/**
+ * Decides whether a run succeeded, by applying the wrapper's rules to its exit code, stdout and stderr.
+ *
+ * Every matching rule is reported in Galaxy's wording, and the most severe decides. Patterns use Python syntax and are
+ * case-insensitive, as in Galaxy. A pattern that exceeds its step budget does not match, and the job's message says so.
+ */
+import {
+  InvalidPatternError,
+  PatternStepLimitError,
+  type RegexMatch,
+  StepBudget,
+  StepLimitedRegex,
+} from '../../toolbox/cheetah/pattern.js';
+import { RegexInput } from '../../toolbox/cheetah/regex-machine.js';
+import type { FailureRule } from '../../toolbox/tool.js';
+import { DISK_FULL_MESSAGE, hasDiskFullMessage } from '../disk-space.js';
+
+export interface ToolProcessOutput {
+  /** The exit code, or null if a signal killed the tool. */
+  exitCode: number | null;
+  signal: string | null;
+  stdout: string;
+  stderr: string;
+}
+
+export interface FailureRuleResult {
+  state: 'ok' | 'error';
+  /** Messages for the user, one per line, if there are any. */
+  message?: string;
+}
+
+/**
+ * Base step budget of a pattern: a few tenths of a second. A linear scan takes under a third of a step per character.
+ */
+const STEPS_MAX = 1_000_000;
+const STEPS_OF_CHARACTER = 0.5;
+/** Step budget of all of a job's patterns, as a multiple of one pattern's budget. */
+const SHARE = 5;
+/** Maximum length of the matched text quoted in a message. */
+const MATCH_CHARS_MAX = 256;
+
+export const OUT_OF_MEMORY_MESSAGE = 'The tool ran out of memory.';
+
+/**
+ * Applies the wrapper's failure rules to a finished run.
+ * @param baseSteps the part of a pattern's step budget that does not grow with the output.
+ */
+export function applyFailureRules(
+  ended: ToolProcessOutput,
+  rules: readonly FailureRule[],
+  baseSteps = STEPS_MAX,
+): FailureRuleResult {
+  if (ended.exitCode === null) {
+    const because = ended.signal === 'SIGKILL' ? ' It may have used too much memory.' : '';
+    return { state: 'error', message: `The tool was ended by signal ${ended.signal ?? 'unknown'}.${because}` };
+  }
+  const matcher = new OutputMatcher(ended, baseSteps);
+  const found: { level: FailureRule['level']; text: string }[] = [];
+  // Check exit codes first, as Galaxy does, and stop at the first out-of-memory match.
+  for (const rule of [...rules].sort((a, b) => Number(a.when === 'output') - Number(b.when === 'output'))) {
+    const text = rule.when === 'output' ? matcher.matched(rule) : ofExitCode(rule, ended.exitCode);
+    if (text === undefined) continue;
+    found.push({ level: rule.level, text: `${LEVELS[rule.level]}: ${text}` });
+    if (rule.level === 'fatal_oom') break;
+  }
+  const worst = found.find(({ level }) => level === 'fatal_oom') ?? found.find(({ level }) => level === 'fatal');
+  const lines = [...new Set(found.map(({ text }) => text)), ...matcher.notes];
+  if (worst?.level === 'fatal_oom') lines.push(OUT_OF_MEMORY_MESSAGE);
+  if (worst && hasDiskFullMessage(ended.stderr)) lines.push(DISK_FULL_MESSAGE);
+  return { state: worst ? 'error' : 'ok', ...(lines.length > 0 ? { message: lines.join('\n') } : {}) };
+}
+
+/** Galaxy's message prefix for each error level. Wrapper tests match this text. */
+const LEVELS: Readonly<Record<FailureRule['level'], string>> = {
+  log: 'Log',
+  warning: 'Warning',
+  fatal: 'Fatal error',
+  fatal_oom: 'Out of memory error',
+};
+
+function ofExitCode(rule: Extract<FailureRule, { when: 'exit-code' }>, exitCode: number): string | undefined {
+  return exitCode >= rule.from && exitCode <= rule.to ? `Exit code ${exitCode} (${rule.description})` : undefined;
+}
+
+type OutputRule = Extract<FailureRule, { when: 'output' }>;
+
+/** Matches failure rule patterns against a tool's stdout and stderr. */
+class OutputMatcher {
+  /** Messages about patterns that could not be evaluated. */
+  readonly notes: string[] = [];
+  private readonly effort: StepBudget;
+  private readonly inputs = new Map<'stdout' | 'stderr', RegexInput>();
+
+  constructor(
+    private readonly ended: Pick<ToolProcessOutput, 'stdout' | 'stderr'>,
+    private readonly baseSteps: number,
+  ) {
+    this.effort = new StepBudget(SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps));
+  }
+
+  /** Returns the rule's message if its pattern occurs in the tool's output. */
+  matched({ pattern: source, source: where, description }: OutputRule): string | undefined {
+    try {
+      const pattern = new StepLimitedRegex(source, { ignoreCase: true });
+      const found =
+        (where === 'stdout' ? undefined : this.search('stderr', pattern)) ??
+        (where === 'stderr' ? undefined : this.search('stdout', pattern));
+      if (found === undefined) return undefined;
+      if (description === '') {
+        const text = found.text.length > MATCH_CHARS_MAX ? `${found.text.slice(0, MATCH_CHARS_MAX)}...` : found.text;
+        return `Matched on ${text}`;
+      }
+      // Expand group references in the description, such as `\\1` and `\\g<name>`.
+      return description.replace(/\\(?:(\d{1,2})|g<(\w+)>)/g, (_, number?: string, name?: string) =>
+        found.group(number ?? name ?? ''),
+      );
+    } catch (error) {
+      if (!(error instanceof PatternStepLimitError || error instanceof InvalidPatternError)) throw error;
+      this.notes.push(`The tool's output could not be checked for the pattern ${source}: ${error.message}.`);
+      return undefined;
+    }
+  }
+
+  private search(name: 'stdout' | 'stderr', pattern: StepLimitedRegex): RegexMatch | undefined {
+    const text = this.ended[name];
+    const input = this.inputs.get(name) ?? new RegexInput(text);
+    this.inputs.set(name, input);
+    return pattern.search(input, new StepBudget(stepsFor(text.length, this.baseSteps), this.effort));
+  }
+}
+
+function stepsFor(characters: number, baseSteps: number): number {
+  return baseSteps + Math.ceil(characters * STEPS_OF_CHARACTER);
+}

@@ -1,0 +1,41 @@
+/**
+ * Makes storing a run's outputs idempotent. Storing moves the file, and may be retried after a full disk or a restart,
+ * so each file's blob is first recorded in the run's state.
+ */
+import { existsSync } from 'node:fs';
+import { z } from 'zod';
+import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
+import { appendRunStateLine, isMissingPathError, readRunStateLines } from '../handler/run-state.js';
+import type { RunSpec } from '../run-spec.js';
+
+export type OutputBlobWriter = Pick<BlobStore, 'adopt' | 'put'>;
+
+const TAKEN = 'taken';
+const takenLine = z.tuple([z.string(), z.object({ blob: z.string(), size: z.number() })]);
+
+export function createIdempotentBlobWriter(
+  blobs: OutputBlobWriter & Pick<BlobStore, 'has'>,
+  { folder, work }: RunSpec,
+): OutputBlobWriter {
+  // Uploads need no journal, because they start over after a restart.
+  const isJournalled = work.kind === 'command';
+  const stored = new Map<string, BlobRef>(isJournalled ? readRunStateLines(folder, TAKEN, takenLine) : []);
+  const note = (file: string, ref: BlobRef) => {
+    try {
+      if (isJournalled) appendRunStateLine(folder, TAKEN, [file, ref]);
+    } catch (error) {
+      // The state folder is missing if the executor does not save run state.
+      if (!isMissingPathError(error)) throw error;
+    }
+  };
+  return {
+    put: (...source) => blobs.put(...source),
+    adopt: async (file) => {
+      const before = stored.get(file);
+      if (before !== undefined && blobs.has(before.blob) && !existsSync(file)) return before;
+      const ref = await blobs.adopt(file, undefined, (named) => note(file, named));
+      stored.set(file, ref);
+      return ref;
+    },
+  };
+}

@@ -1,0 +1,147 @@
+/**
+ * Moves the outputs that a handler collected into the blob store, and stores the list of discovered outputs (found.ts).
+ * The handler has run an untrusted tool, so only files in the run's output folder are accepted.
+ */
+import { sep } from 'node:path';
+import type { ContentFile, JobOutcome } from '../../../protocol/account/entries.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
+import { clipText, getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import { getDeclaredRunOutputs } from '../dispatch/prepared-run.js';
+import {
+  type DiscoveredFileResult,
+  getRunFolderPaths,
+  type RunOutputResult,
+  type RunResult,
+  type RunSpec,
+} from '../run-spec.js';
+import { trimDiscoveredList } from './fitted-list.js';
+import {
+  type DiscoveredDataset,
+  type DiscoveredOutputList,
+  discoveredListSchema,
+  isDiscoveredListEmpty,
+} from './found.js';
+import { type StoredOutput, toContentFiles } from './outcome.js';
+
+/** Maximum number of extra files listed in the outcome itself. The rest go into the list of discovered outputs. */
+const INLINE_FILES_MAX = 40;
+const INLINE_FILES_BYTES = 16 * 1024;
+/** Number of files that are stored concurrently. */
+const CONCURRENCY = 16;
+
+export interface StoredRunOutputs {
+  adopted: Map<string, StoredOutput>;
+  found: JobOutcome['found'];
+}
+
+/**
+ * Moves a run's outputs into the blob store. Throws a user-facing error if the discovered outputs cannot be recorded.
+ */
+export async function storeRunOutputs(
+  deps: { blobs: Pick<BlobStore, 'adopt' | 'put'> },
+  spec: RunSpec,
+  result: RunResult,
+): Promise<StoredRunOutputs> {
+  const importer = new OutputImporter(deps.blobs, getRunFolderPaths(spec.folder).outputs, spec.work.kind === 'fetch');
+  const allowed = new Map(getDeclaredRunOutputs(spec).map((output) => [output.name, output.file]));
+  const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
+  const adopted = new Map<string, StoredOutput>();
+  const inline: ContentFile[] = [];
+  for (const output of result.outputs) {
+    const { name, file } = output;
+    if (!importer.isLinked(output) && (file === undefined || allowed.get(name) !== file)) continue;
+    const stored = await importer.take(output);
+    const { more = [] } = stored;
+    const isMany =
+      inline.length + more.length > INLINE_FILES_MAX || getJsonByteLength([...inline, ...more]) > INLINE_FILES_BYTES;
+    const index = more.filter(({ role }) => role === 'metadata');
+    if (isMany) list.files[name] = more.filter(({ role }) => role !== 'metadata');
+    else inline.push(...more);
+    adopted.set(name, { ...stored, more: isMany ? index : more });
+    if (output.label !== undefined || output.genomeBuild !== undefined) {
+      list.said[name] = {
+        ...(output.label === undefined ? {} : { name: clipText(output.label, 255) }),
+        ...(output.genomeBuild === undefined ? {} : { genomeBuild: clipText(output.genomeBuild, 255) }),
+      };
+    }
+  }
+  const found = result.found ?? [];
+  for (let first = 0; first < found.length; first += CONCURRENCY) {
+    list.datasets.push(
+      ...(await Promise.all(found.slice(first, first + CONCURRENCY).map((one) => importer.dataset(one)))),
+    );
+  }
+  list.collections = result.elements ?? {};
+  if (isDiscoveredListEmpty(list)) return { adopted, found: undefined };
+  const { data, problem } = validateWithSchema(discoveredListSchema, trimDiscoveredList(list));
+  if (problem !== undefined) throw new Error(formatSchemaProblem(problem, "the list of the tool's output files"));
+  const bytes = Buffer.from(JSON.stringify(data));
+  const { blob, size } = await deps.blobs.put(once(bytes));
+  return { adopted, found: { blob, size } };
+}
+
+class OutputImporter {
+  constructor(
+    private readonly blobs: Pick<BlobStore, 'adopt'>,
+    private readonly folder: string,
+    /** Whether linked outputs are allowed. Only for uploads: a tool could link to files that its user may not read. */
+    private readonly mayLink: boolean,
+  ) {}
+
+  isLinked({ linked }: Pick<RunOutputResult, 'linked'>): boolean {
+    return this.mayLink && linked !== undefined;
+  }
+
+  async take(
+    output: Pick<RunOutputResult, 'file' | 'linked' | 'deferred' | 'extra' | 'metadataFiles'>,
+  ): Promise<StoredOutput> {
+    const { linked, deferred, file = '' } = output;
+    if (deferred) return { size: 0 };
+    const primary = linked && this.mayLink ? { linked, size: linked.size } : await this.adopt(file);
+    const more: ContentFile[] = [];
+    for (const { name, file } of output.metadataFiles ?? []) {
+      more.push({ role: 'metadata', path: name, ...(await this.adopt(file)) });
+    }
+    for (const { path, file } of output.extra ?? []) {
+      more.push({ role: 'extra', path, ...(await this.adopt(file)) });
+    }
+    return { ...primary, ...(more.length > 0 ? { more } : {}) };
+  }
+
+  async dataset(found: DiscoveredFileResult): Promise<DiscoveredDataset> {
+    const stored = await this.take(found);
+    return {
+      key: found.key,
+      name: clipText(found.label ?? found.name, 1024),
+      extension: clipText(found.extension, 255),
+      ...(found.genomeBuild === undefined ? {} : { genomeBuild: clipText(found.genomeBuild, 255) }),
+      visible: found.visible,
+      ...(found.tags === undefined ? {} : { tags: found.tags }),
+      content: {
+        state: found.state,
+        extension: clipText(found.extension, 255),
+        ...toContentFiles(stored),
+        ...(found.origin ? { origin: found.origin } : {}),
+        ...(found.validation ? { validation: found.validation } : {}),
+        ...(found.deferred ? { deferred: found.deferred } : {}),
+        peek: clipText(found.peek, 4096),
+        blurb: clipText(found.blurb, 1024),
+        info: clipText(found.info, 1024),
+        metadata: JSON.stringify(found.metadata).length > 16_384 ? {} : found.metadata,
+        ...(found.createdFrom === undefined ? {} : { createdFrom: clipText(found.createdFrom, 1024) }),
+      },
+    };
+  }
+
+  private adopt(file: string) {
+    if (!file.startsWith(this.folder + sep) || file.split(sep).includes('..')) {
+      throw new Error("the job handler reported a file outside the run's output folder");
+    }
+    return this.blobs.adopt(file);
+  }
+}
+
+async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
+  yield bytes;
+}

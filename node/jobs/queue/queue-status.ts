@@ -1,0 +1,75 @@
+/** Describes an unfinished job to its owner: queue position, reason for waiting and estimated start. */
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { LocalJobState } from '../../data/datasets/job-state.js';
+import type { QueueEstimate } from '../job.js';
+import { describeTrackedJob, type TrackedJob } from '../tracked.js';
+import { describeWait, expectedWaitMs, type RunDurationStats } from './estimate.js';
+import type { JobQueue } from './queue.js';
+
+export interface QueueStatusReporterDeps {
+  queue: Pick<JobQueue<TrackedJob>, 'position' | 'ahead' | 'heldBy'>;
+  runTimes: RunDurationStats;
+  clock: Pick<Clock, 'now'>;
+  /** Returns the jobs that the dispatcher is preparing, running or finishing. */
+  running(): readonly TrackedJob[];
+  slots(): number;
+  /** Returns the reason why no queued job can start, if there is one. */
+  hindrance(): string | undefined;
+}
+
+export class QueueStatusReporter {
+  constructor(private readonly deps: QueueStatusReporterDeps) {}
+
+  /**
+   * Returns the job's state and reason. A queued job's reason is computed lazily, as most callers need only the state.
+   */
+  describe(item: TrackedJob): LocalJobState {
+    const whole = () => this.describeFully(item);
+    if (item.phase !== 'queued' || item.isHindered) return whole();
+    return {
+      state: 'queued',
+      get reason() {
+        return whole().reason;
+      },
+    };
+  }
+
+  /** Returns the job's queue position and estimated wait, or undefined if it is not queued. */
+  of(item: TrackedJob): QueueEstimate | undefined {
+    const { queue, hindrance } = this.deps;
+    const [position, ahead] = [queue.position(item.job), queue.ahead(item.job)];
+    if (position === undefined || ahead === undefined) return undefined;
+    const isOpen = item.lane !== 'batch' && hindrance() === undefined && queue.heldBy(item.job) === undefined;
+    return { position, waitMs: isOpen ? this.waitMs(ahead, item.cost ?? 1) : undefined };
+  }
+
+  /** How long a job of `cost` slots would wait behind `ahead`. */
+  waitMs(ahead: { jobs: number; cost: number }, cost: number): number | undefined {
+    const now = this.deps.clock.now();
+    const running = this.localRuns().map((one) => ({
+      tool: one.tool,
+      ranMs: now - (one.takenAt ?? now),
+      cost: one.cost ?? 1,
+    }));
+    return expectedWaitMs({ ahead, running, slots: this.deps.slots(), cost }, this.deps.runTimes);
+  }
+
+  /** Returns the jobs that occupy a slot on this machine. */
+  private localRuns(): TrackedJob[] {
+    return this.deps.running().filter(({ lane, phase }) => lane !== 'batch' && phase !== 'ending');
+  }
+
+  private describeFully(item: TrackedJob): LocalJobState {
+    if (item.phase !== 'queued') return describeTrackedJob(item, this.deps.queue, { running: 0, slots: 0 });
+    const { queue, slots, hindrance } = this.deps;
+    if (item.lane === 'batch' && hindrance() === undefined) {
+      const why =
+        queue.heldBy(item.job)?.say ?? 'this node has reached its limit of jobs in the batch system (jobs.batchSlots)';
+      return { state: 'queued', reason: [why, item.reason].filter(Boolean).join('; ') };
+    }
+    const waitMs = this.of(item)?.waitMs;
+    const start = waitMs === undefined || waitMs === 0 ? undefined : `expected to start ${describeWait(waitMs)}`;
+    const more = hindrance() ?? queue.heldBy(item.job)?.say ?? start;
+    return describeTrackedJob(item, queue, { running: this.localRuns().length, slots: slots(), hindrance: more });
+  }
+}

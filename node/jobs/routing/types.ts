@@ -1,0 +1,41 @@
+/** The input and result types of job routing. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { JobDestination, RunFailureReason } from '../destination.js';
+
+export interface JobRoutingInput {
+  job: string;
+  /**
+   * The job's tool. `classes` lists job_conf tool classes that cannot be derived from the id, such as `user_defined`.
+   */
+  tool: { id: string; version: string; classes?: readonly string[] | undefined };
+  /** The job's owner. An anonymous user has an empty `email`. */
+  user: { id: string; email: string; name: string; roles: readonly string[]; groups: readonly string[] };
+  inputBytes: number;
+  params: JsonObject;
+  resubmitted?: ResubmissionState | undefined;
+}
+
+export type FailedRunInfo = { failure: RunFailureReason; secondsRunning: number; secondsSinceQueued: number };
+
+/** A job's resubmission state, stored with the job. */
+export type ResubmissionState = {
+  count: number;
+  /** The environment to resubmit to, overriding the one that the tool is mapped to. */
+  environment?: string;
+  /**
+   * The failure for which a resubmit condition could not be evaluated. The job waits until the routing files are fixed.
+   */
+  undecided?: FailedRunInfo;
+};
+
+export type JobRoutingResult = (
+  | { is: 'placed'; destination: JobDestination }
+  | { is: 'waits'; reason: string }
+  | { is: 'fails'; reason: string }
+) & { steps: string[] };
+
+export interface RoutingDefaults {
+  cores: number;
+  memoryMb: number | null;
+  walltimeMs: number | null;
+}

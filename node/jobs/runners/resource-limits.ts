@@ -1,0 +1,232 @@
+/**
+ * Enforces memory, core and process limits on local runs: with a cgroup per run if possible, or else with per-process
+ * limits. The cgroups are created below the node's own, so the node's limits also apply to its jobs.
+ */
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import type { ResourceLimitBackend, RunSpec } from '../run-spec.js';
+import { quoteForShell } from './enclosed.js';
+import { uniqueRunName } from './run-name.js';
+
+export const RESOURCE_LIMIT_BACKENDS = [
+  'cgroup v2',
+  'cgroup v1',
+  'prlimit',
+  'none',
+] as const satisfies readonly ResourceLimitBackend['by'][];
+
+const CONTROLLERS = ['memory', 'pids', 'cpu'] as const;
+const PERIOD_US = 100_000;
+/** Fraction of the machine's memory that a job without a memory limit may use. */
+const MEMORY_SHARE = 0.9;
+const PROCESSES_MAX = 4096;
+
+export interface CgroupHostInfo {
+  /** Where control groups are mounted. */
+  root: string;
+  /** The text of /proc/self/cgroup. */
+  own: string;
+  path: string;
+}
+
+export function readCgroupHostInfo(path: string): CgroupHostInfo {
+  return { root: '/sys/fs/cgroup', own: textOf('/proc/self/cgroup'), path };
+}
+
+/**
+ * Returns the strongest working limit mechanism, starting at `best`. Probes each, as permissions alone are unreliable.
+ */
+export function detectResourceLimitBackend(
+  system: CgroupHostInfo,
+  best: ResourceLimitBackend['by'] = 'cgroup v2',
+): ResourceLimitBackend {
+  const finders = {
+    'cgroup v2': version2,
+    'cgroup v1': version1,
+    prlimit,
+    none: (): ResourceLimitBackend => ({ by: 'none' }),
+  };
+  for (const by of RESOURCE_LIMIT_BACKENDS.slice(RESOURCE_LIMIT_BACKENDS.indexOf(best))) {
+    try {
+      const found = finders[by](system);
+      if (found !== undefined) return found;
+    } catch {
+      // This mechanism is not permitted, so try the next one.
+    }
+  }
+  return { by: 'none' };
+}
+
+/**
+ * Probes cgroup v2. Only the root or a group without processes can delegate controllers, so this uses the root, or the
+ * parent of a group named `node` (systemd: `Delegate=yes` and `DelegateSubgroup=node`).
+ */
+function version2({ root, own }: CgroupHostInfo): ResourceLimitBackend | undefined {
+  const path = /^0::(.*)$/m.exec(own)?.[1];
+  if (path === undefined || (path !== '/' && basename(path) !== 'node')) return undefined;
+  const folder = join(root, dirname(path));
+  const offered = textOf(join(folder, 'cgroup.controllers')).split(/\s+/);
+  if (!CONTROLLERS.every((name) => offered.includes(name))) return undefined;
+  writeFileSync(join(folder, 'cgroup.subtree_control'), CONTROLLERS.map((name) => `+${name}`).join(' '));
+  tryGroupIn(folder);
+  return { by: 'cgroup v2', folder };
+}
+
+function version1({ root, own }: CgroupHostInfo): ResourceLimitBackend | undefined {
+  const [memory, pids, cpu] = CONTROLLERS.map((name) => {
+    const line = own.split('\n').find((one) => one.split(':')[1]?.split(',').includes(name));
+    return line && join(root, name, line.split(':').slice(2).join(':'));
+  });
+  if (!memory || !pids || !cpu) return undefined;
+  for (const folder of [memory, pids, cpu]) tryGroupIn(folder);
+  return { by: 'cgroup v1', memory, pids, cpu };
+}
+
+function prlimit({ path }: CgroupHostInfo): ResourceLimitBackend | undefined {
+  const program = path
+    .split(':')
+    .map((folder) => join(folder, 'prlimit'))
+    .find((file) => file.startsWith('/') && existsSync(file));
+  if (program === undefined) return undefined;
+  accessSync(program, constants.X_OK);
+  return { by: 'prlimit', program };
+}
+
+function tryGroupIn(folder: string): void {
+  const group = join(folder, `galaxy-trial-${process.pid}`);
+  mkdirSync(group);
+  rmdirSync(group);
+}
+
+/** Shell snippets and a command prefix with which the supervisor applies a run's resource limits. */
+export interface ResourceLimitHooks {
+  /** Shell code to run in the tool's process before `exec`. */
+  enter: string;
+  before: string[];
+  /** Shell code to run after the tool exits. It records an out-of-memory kill and kills leftover processes. */
+  after: string;
+  /** Shell code for cleanup once the run is complete. */
+  last: string;
+}
+
+const MARK_KILLS = 'while read -r name count; do [ "$name" != oom_kill ] || [ "$count" = 0 ] || true >memory; done';
+
+export const NO_RESOURCE_LIMIT_HOOKS: ResourceLimitHooks = { enter: '', before: [], after: '', last: '' };
+
+/**
+ * Hooks for batch jobs, which check the batch system's own cgroup for out-of-memory kills. A pipeline can exit
+ * successfully after one of its processes was killed, and only the cgroup records that.
+ */
+export const BATCH_RESOURCE_LIMIT_HOOKS: ResourceLimitHooks = {
+  ...NO_RESOURCE_LIMIT_HOOKS,
+  after: `while IFS=: read -r _ kinds group; do
+  case $kinds:$group in
+    :*/job_*) file=/sys/fs/cgroup$group/memory.events ;;
+    memory:*/job_*) file=/sys/fs/cgroup/memory$group/memory.oom_control ;;
+    *) continue ;;
+  esac
+  ${MARK_KILLS} <"$file"
+done 2>/dev/null </proc/self/cgroup`,
+};
+
+/** Creates the run's cgroups, if available, and returns the supervisor hooks that apply its limits. */
+export function applyResourceLimits(spec: RunSpec): ResourceLimitHooks {
+  const { bounds, limits } = spec;
+  const { processesMax = PROCESSES_MAX, memoryMbMax, coresMax, walltimeMs } = limits;
+  if (bounds?.by === 'prlimit') {
+    // Allow extra processes, because this limit counts all of the user's processes, including other jobs.
+    const before = [bounds.program, `--nproc=${capAtHardLimit('processes', 8 * processesMax)}`];
+    if (memoryMbMax !== undefined) before.push(`--data=${capAtHardLimit('data size', memoryMbMax * 2 ** 20)}`);
+    if (coresMax !== undefined && walltimeMs !== null) {
+      before.push(`--cpu=${capAtHardLimit('cpu time', Math.ceil((coresMax * walltimeMs) / 1000) + 1)}`);
+    }
+    return { ...NO_RESOURCE_LIMIT_HOOKS, before: [...before, '--'] };
+  }
+  const groups = groupsOf(spec);
+  if (groups === undefined) return NO_RESOURCE_LIMIT_HOOKS;
+  const bytes = memoryMbMax === undefined ? Math.floor(totalmem() * MEMORY_SHARE) : memoryMbMax * 2 ** 20;
+  const quota = coresMax === undefined ? undefined : Math.ceil(coresMax * PERIOD_US);
+  const all = [...new Set(Object.values(groups))];
+  for (const group of all) mkdirSync(group, { recursive: true });
+  const isV1 = bounds?.by === 'cgroup v1';
+  set(groups.pids, 'pids.max', processesMax);
+  set(groups.memory, isV1 ? 'memory.limit_in_bytes' : 'memory.max', bytes);
+  if (memoryMbMax !== undefined) {
+    setIfAble(groups.memory, isV1 ? 'memory.memsw.limit_in_bytes' : 'memory.swap.max', isV1 ? bytes : 0);
+  }
+  // The kernel rejects a quota above the parent cgroup's, in which case the parent's quota applies.
+  if (quota !== undefined) setIfAble(groups.cpu, isV1 ? 'cpu.cfs_quota_us' : 'cpu.max', quota);
+  const inMemory = (file: string) => quoteForShell(join(groups.memory, file));
+  return {
+    // On cgroup v1, move only the calling thread, which avoids a global lock that costs several milliseconds.
+    enter: all
+      .map((group) => `echo 0 >${quoteForShell(join(group, isV1 ? 'tasks' : 'cgroup.procs'))} || exit 125`)
+      .join('\n'),
+    before: [],
+    after: `${MARK_KILLS} <${inMemory(isV1 ? 'memory.oom_control' : 'memory.events')}
+for round in 1 2 3 4 5 6 7 8; do
+  while read -r pid; do kill -KILL "$pid"; done <${inMemory('cgroup.procs')}
+done 2>/dev/null`,
+    last: `kill -0 "$PPID" 2>/dev/null || rmdir ${all.map(quoteForShell).join(' ')} 2>/dev/null`,
+  };
+}
+
+/** Kills the processes in the run's cgroups and removes the groups. Returns false while processes are still exiting. */
+export function removeRunCgroups(spec: RunSpec): boolean {
+  let isGone = true;
+  for (const group of new Set(Object.values(groupsOf(spec) ?? {}))) {
+    try {
+      rmdirSync(group);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EBUSY') continue;
+      isGone = false;
+      for (const pid of textOf(join(group, 'cgroup.procs')).split('\n').map(Number)) if (pid > 1) kill(pid);
+    }
+  }
+  return isGone;
+}
+
+function groupsOf({ bounds, folder }: RunSpec): Record<(typeof CONTROLLERS)[number], string> | undefined {
+  const name = uniqueRunName(basename(folder), folder);
+  if (bounds?.by === 'cgroup v1') {
+    return { memory: join(bounds.memory, name), pids: join(bounds.pids, name), cpu: join(bounds.cpu, name) };
+  }
+  if (bounds?.by !== 'cgroup v2') return undefined;
+  const group = join(bounds.folder, name);
+  return { memory: group, pids: group, cpu: group };
+}
+
+/** Caps a limit at the current hard limit, because requesting more would prevent the tool from starting. */
+function capAtHardLimit(name: string, wanted: number): number {
+  const hard = new RegExp(`^Max ${name}\\s+\\S+\\s+(\\d+)`, 'm').exec(textOf('/proc/self/limits'))?.[1];
+  return Math.min(wanted, Number(hard ?? wanted));
+}
+
+function set(group: string, file: string, value: number): void {
+  writeFileSync(join(group, file), String(value));
+}
+
+function setIfAble(group: string, file: string, value: number): void {
+  try {
+    set(group, file, value);
+  } catch {
+    // The kernel does not support or accept this setting.
+  }
+}
+
+function kill(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // The process has already exited.
+  }
+}
+
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * This folder is the node's side of blob deletion. This file decides whether a blob may be deleted. The local index
+ * covers the accounts whose home is this node; on a member, the coordinator covers all other accounts and checks that
+ * every member has reported.
+ */
+import type { RetainedBlob } from '../../../protocol/blobs/blob.js';
+import {
+  type BlobDeletionContext,
+  type BlobDeletionDecision,
+  clampFutureTimestamps,
+  type DeletionClock,
+  decideBlobDeletion,
+} from '../../../protocol/deletion/decision.js';
+import type { BlobDeletionPolicy } from '../../../protocol/deletion/deletion.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { Ledger } from '../replication/ledger.js';
+
+/** Number of blobs released from the ledger in one batch, during which other ledger updates wait. */
+const RELEASE_BATCH_SIZE = 200;
+
+export interface NodeBlobDeletionPolicyDeps {
+  log: Pick<AccountLog, 'needs'>;
+  leases: LeaseSource;
+  /**
+   * Whether an account is local-only. The repository lacks its log, so each node of its institution decides from its
+   * own copy.
+   */
+  isLocalOnly?: (account: string) => boolean;
+  ledger: Pick<Ledger, 'tracked' | 'release'>;
+  jobs: { busySince(): number | undefined };
+  clock: DeletionClock;
+  /** Asks the rest of the network whether blobs may be deleted. Throws if the network is unreachable. */
+  others: RemoteDeletionCheck;
+}
+
+/** Returns the network's deletion decision for each blob, or an empty list if no other node is involved. */
+export type RemoteDeletionCheck = (
+  blobs: readonly RetainedBlob[],
+  holder: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
+  signal: AbortSignal,
+) => Promise<BlobDeletionDecision[]>;
+
+export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
+  /**
+   * Start time of the last completed pass that released unneeded blobs from the ledger. Undefined until the first one.
+   */
+  releasedAt: number | undefined;
+  /** Blobs that `prepare` found to be needed, cached so that `decideBlobDeletion` need not look them up in the same pass. */
+  private readonly needed = new Set<string>();
+
+  constructor(
+    private readonly deps: NodeBlobDeletionPolicyDeps,
+    private readonly options: { graceMs: number },
+  ) {}
+
+  /**
+   * Releases from the ledger all blobs that this node's accounts no longer need, so that it stops relying on their
+   * copies.
+   */
+  async prepare(signal: AbortSignal): Promise<void> {
+    const at = this.deps.clock.now();
+    const isNeeded = async (blob: string) => {
+      const needed = await this.isNeeded(blob);
+      if (needed) this.needed.add(blob);
+      return needed;
+    };
+    this.needed.clear();
+    let batch: string[] = [];
+    const release = async () => {
+      signal.throwIfAborted();
+      await this.deps.ledger.release(batch, isNeeded);
+      batch = [];
+    };
+    for await (const [blob] of this.deps.ledger.tracked()) if (batch.push(blob) >= RELEASE_BATCH_SIZE) await release();
+    await release();
+    this.releasedAt = at;
+  }
+
+  async judge(blobs: readonly RetainedBlob[], signal: AbortSignal): Promise<BlobDeletionDecision[]> {
+    const { log, jobs, clock, others } = this.deps;
+    const busySince = jobs.busySince();
+    const circumstances = { now: clock.now(), graceMs: this.options.graceMs, busySince, reports: [] };
+    const decisions: BlobDeletionDecision[] = [];
+    for (const { blob, keptAt } of blobs) {
+      if (this.needed.delete(blob)) {
+        decisions.push({ may: 'stay', because: 'needed' });
+        continue;
+      }
+      const { neededBy, endedAt } = await log.needs.of(blob);
+      decisions.push(
+        decideBlobDeletion(
+          clampFutureTimestamps({ isNeeded: this.isHome(neededBy), endedAt, keptAt }, clock),
+          circumstances,
+        ),
+      );
+    }
+    const free = blobs
+      .filter((_, index) => decisions[index]?.may === 'go')
+      .map((kept) => clampFutureTimestamps(kept, clock));
+    const remoteDecisions = free.length === 0 ? [] : await others(free, circumstances, signal);
+    return decisions.map((decision) => (decision.may === 'go' ? (remoteDecisions.shift() ?? decision) : decision));
+  }
+
+  async mayGo({ blob }: RetainedBlob): Promise<boolean> {
+    return !(await this.isNeeded(blob));
+  }
+
+  /** Stops tracking the copies of the given blobs, except those that an account on this node needs. */
+  async release(blobs: readonly string[]): Promise<void> {
+    await this.deps.ledger.release(blobs, (blob) => this.isNeeded(blob));
+  }
+
+  async isNeeded(blob: string): Promise<boolean> {
+    return this.isHome((await this.deps.log.needs.of(blob)).neededBy);
+  }
+
+  /**
+   * Whether any of the accounts is served by this node or is local-only. The local log of any other account may be
+   * stale.
+   */
+  private isHome(accounts: ReadonlySet<string>): boolean {
+    return [...accounts].some(
+      (account) => this.deps.leases.current(account) !== undefined || this.deps.isLocalOnly?.(account),
+    );
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * Builds the ordered steps of a drain from a member's services. The order matters: accounts move before jobs are
+ * awaited, because outcomes go to the new homes; all writers finish before the freeze; and the inventory is taken after
+ * the freeze.
+ */
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import type { AccountHandoverControl } from '../homes/hand-over.js';
+import { type BlobTransferChannel, excludeOfflineHolders, type HolderList } from '../replication/holders.js';
+import type { Ledger } from '../replication/ledger.js';
+import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
+import { AccountsDrainStep } from './accounts.js';
+import { AnnounceDrainStep } from './announce.js';
+import { BundlesDrainStep, type DrainBundleServices } from './bundles.js';
+import { DataDrainStep, type DrainReplicationControl } from './data.js';
+import { FreezeDrainStep } from './freeze.js';
+import type { DrainGate } from './gate.js';
+import type { CoordinatorDrainApi } from './handover.js';
+import { InventoryDrainStep } from './inventory.js';
+import { JobsDrainStep } from './jobs.js';
+import { formatLinkedFilesSummary, type LinkedFilesSummary } from './linked-files.js';
+import { type DrainPlan, planDrain } from './plan.js';
+import { formatDrainReceiptSummary, ReceiptDrainStep, verifyOwnDrainReceipt } from './receipt.js';
+import type { NodeDrainStep } from './step.js';
+import {
+  type DrainJobControl,
+  type DrainUploadControl,
+  type PendingReferenceDigests,
+  UploadsDrainStep,
+} from './uploads.js';
+
+export interface DrainProcedureDeps {
+  handover: CoordinatorDrainApi;
+  bundles?: DrainBundleServices | undefined;
+  references?: PendingReferenceDigests;
+  gate: DrainGate;
+  uploads: DrainUploadControl;
+  jobs: DrainJobControl & { counts(): { queued: number; running: number } };
+  homes: AccountHandoverControl;
+  log: Pick<AccountLog, 'accounts' | 'vector'>;
+  leases: LeaseSource & { accounts(): string[] };
+  /** Lists the accounts that the directory assigns to this node. */
+  assigned: () => AsyncIterable<string>;
+  closeGuests?: (signal: AbortSignal) => Promise<void>;
+  blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
+  ledger: DataDepsLedger;
+  lane: Pick<BlobTransferChannel, 'have'>;
+  offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
+  holders: HolderList;
+  blobRules?: BlobPlacementRules;
+  /** Lists this node's linked files, which are never copied to other nodes. */
+  staying: (signal?: AbortSignal) => Promise<LinkedFilesSummary>;
+  unserved?: DrainProcedure['unserved'];
+  copies: DrainReplicationControl & { bytesPerSecond(): number | undefined };
+  clock: Clock;
+  logger: Logger;
+}
+
+type DataDepsLedger = Pick<Ledger, 'track' | 'blob' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
+
+export interface DrainProcedureOptions {
+  /** This node's PeerId. `coordinator` is a PeerId too. */
+  node: string;
+  coordinator: string;
+  /** The node's boot number, which increases at every start. */
+  boot: number;
+  copies: number;
+  limits?: ReplicationBandwidthLimits;
+  /** Time limit of the whole drain. Steps that wait for users or jobs get a fraction of it. */
+  deadlineMs: number;
+}
+
+/** The steps and operations that `Drain` needs from a member node. */
+export interface DrainProcedure {
+  readonly steps: readonly NodeDrainStep[];
+  readonly bundles?: Pick<BundlesDrainStep, 'preview' | 'notTaken'> | undefined;
+  cancel(signal: AbortSignal): Promise<void>;
+  plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
+  readonly unserved?: ((signal?: AbortSignal) => Promise<DrainPlan['unserved']>) | undefined;
+  /** Returns a readable summary of a receipt, with notes on the files and accounts that were not handed over. */
+  explain(receipt: string): Promise<string[]>;
+}
+
+const UPLOADS_MS = 10 * 60_000;
+const JOBS_MS = 60 * 60_000;
+const REQUIREMENTS_TIMEOUT_MS = 10_000;
+
+export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainProcedureOptions): DrainProcedure {
+  const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
+  const { node, coordinator, boot } = options;
+  const holders = excludeOfflineHolders(deps.holders);
+  const data = new DataDrainStep({ ...deps, holders }, options);
+  const accounts = new AccountsDrainStep(deps);
+  const inventory = new InventoryDrainStep({ log, blobs, handover, blobRules: deps.blobRules });
+  const times = {
+    get bundlesMs() {
+      return options.deadlineMs / 4;
+    },
+    get uploadsMs() {
+      return Math.min(UPLOADS_MS, options.deadlineMs / 4);
+    },
+    get jobsMs() {
+      return Math.min(JOBS_MS, options.deadlineMs / 2);
+    },
+  };
+  const bundles = deps.bundles && new BundlesDrainStep({ ...deps.bundles, clock, logger }, times);
+  const steps: NodeDrainStep[] = [
+    new AnnounceDrainStep({ handover, gate, copying: data }),
+    ...(bundles ? [bundles] : []),
+    new UploadsDrainStep({ uploads, jobs, references: deps.references, clock }, times),
+    accounts,
+    new JobsDrainStep({ uploads, jobs, clock }, times),
+    new FreezeDrainStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),
+    data,
+    inventory,
+    new ReceiptDrainStep({
+      handover,
+      inventory,
+      data,
+      check: (receipt, root) => verifyOwnDrainReceipt(receipt, { coordinator, node, root, boot }),
+      clock,
+    }),
+  ];
+  return {
+    steps,
+    unserved: deps.unserved,
+    bundles,
+    cancel: (signal) => handover.cancel(signal),
+    plan: (accept, signal, now = false) =>
+      planDrain(
+        {
+          log,
+          leases,
+          blobs,
+          ledger: deps.ledger,
+          holders,
+          jobs,
+          staying: deps.staying,
+          blobRules: deps.blobRules,
+          terms: () => within(clock, REQUIREMENTS_TIMEOUT_MS, signal, (limit) => fetchRequirements(handover, limit)),
+          bytesPerSecond: () => deps.copies.bytesPerSecond(),
+        },
+        {
+          acceptCopies: accept,
+          copies: options.copies,
+          deadlineMs: options.deadlineMs,
+          limits: { ...options.limits, at: clock.now(), isLifted: now || data.isUrgent },
+        },
+        signal,
+      ),
+    explain: async (receipt) => {
+      const summary = formatDrainReceiptSummary(
+        verifyOwnDrainReceipt(receipt, { coordinator, node, root: inventory.root, boot }),
+      );
+      const lines = [...summary, ...formatLinkedFilesSummary(await deps.staying())];
+      const local = accounts.local();
+      if (local.length === 0) return lines;
+      logger.warn({ accounts: local.slice(0, 100) }, 'accounts that are not in the directory have no new home');
+      return [
+        ...lines,
+        `${local.length} local account(s) could not move to another node, because another account in the network has the same e-mail address. Other nodes hold their data, but nobody can sign in to them until this node is back.`,
+      ];
+    },
+  };
+}
+
+/** Fetches the coordinator's requirements for a drain, or returns undefined if the coordinator is unreachable. */
+async function fetchRequirements(handover: Pick<CoordinatorDrainApi, 'terms'>, signal: AbortSignal) {
+  try {
+    return await handover.terms(signal);
+  } catch (error) {
+    if (isDomainError(error, 'drain/away')) return undefined;
+    throw error;
+  }
+}
+
+async function* writableAccounts(log: Pick<AccountLog, 'accounts'>, leases: LeaseSource): AsyncGenerator<string> {
+  for await (const account of log.accounts()) if (leases.current(account) !== undefined) yield account;
+}

@@ -1,0 +1,64 @@
+/** Defines a drain step: a condition that must be established before the next step can begin. */
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { UnsafeDataSummary } from './handover.js';
+
+export interface RemainingDrainWork {
+  objects: number;
+  bytes?: number;
+  /** Number of bytes that the step has processed, for the progress bar. */
+  bytesDone?: number;
+  bytesTotal?: number;
+  /** A readable description of what the step is waiting for. */
+  say?: string;
+}
+
+export interface DrainStepContext {
+  /** Aborts when the node stops or the drain is cancelled. */
+  readonly signal: AbortSignal;
+  /** The lower number of copies that the operator accepts with `--accept-copies`. */
+  readonly acceptCopies: number | undefined;
+  /** Whether the drain was started with `--now`, which ignores bandwidth limits and replication hours. */
+  readonly now?: boolean | undefined;
+  /** When this step first started, in ms since the Unix epoch. Preserved across restarts. */
+  readonly since: number;
+  report(left: RemainingDrainWork): void;
+  /** Reports the data that the coordinator found unsafe. Undefined means that none is known. */
+  unsafe(unsafe: UnsafeDataSummary | undefined): void;
+}
+
+export type DrainStepResult =
+  | undefined
+  /** Returns to the named earlier step, whose condition is no longer met. */
+  | { backTo: string }
+  /** Completes the drain with its receipt. Only the last step returns this. */
+  | { receipt: string };
+
+export interface NodeDrainStep {
+  readonly name: string;
+  /** A readable description of what the step does, shown as progress. */
+  readonly say: string;
+  /** A one-word label for the step's progress bar. */
+  readonly bar?: string;
+  /**
+   * Applies the step's restrictions, such as rejecting new uploads. Called before `run`, and at startup for completed
+   * steps. Must be cheap and idempotent.
+   */
+  begin?(context: DrainStepContext): Promise<void>;
+  /** Resolves when the step's condition is met. Must be idempotent, because every step runs again after a restart. */
+  run(context: DrainStepContext): Promise<DrainStepResult>;
+  /** Whether this error, before any step has completed, rejects the drain instead of being retried. */
+  refuses?(error: unknown): boolean;
+  /** Whether the step currently prevents the drain from being cancelled. */
+  binding?(): boolean;
+  /** Reverts `begin` when the drain is cancelled. Called for every step, in reverse order. */
+  undo?(): Promise<void>;
+}
+
+/**
+ * Returns the monotonic deadline of a drain step that first started at wall-clock time `since`. Call it once and cache
+ * the result, so that later changes of the wall clock have no effect.
+ */
+export function getDrainStepDeadline(clock: Pick<Clock, 'now' | 'monotonic'>, since: number, limitMs: number): number {
+  const leftMs = since + limitMs - clock.now();
+  return clock.monotonic() + Math.min(limitMs, Math.max(0, leftMs));
+}

@@ -1,0 +1,99 @@
+/**
+ * Sends the remaining entries of moved accounts to their new homes: during the handover if possible, otherwise as soon
+ * as the new home is reachable. Pending transfers are stored by held-leases.ts and survive restarts. The log partners
+ * have the entries too, but this transfer is how the new home learns of them.
+ */
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { HeldLeases } from '../../accounts/held-leases.js';
+import { type HolderList, isHolderReachable } from '../replication/holders.js';
+
+const SEND_TIMEOUT_MS = 60_000;
+const RETRY_MS = 10_000;
+
+export interface MovedAccountForwarderDeps {
+  leases: Pick<HeldLeases, 'toGive' | 'given'>;
+  /** Sends the peer the entries of the account that it lacks. */
+  offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
+  holders: HolderList;
+  /** Whether a handover of the account is already sending its entries. */
+  isBusy: (account: string) => boolean;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class MovedAccountForwarder implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  private release: (() => void) | undefined;
+
+  constructor(private readonly deps: MovedAccountForwarderDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    this.release = this.deps.holders.onChange(() => this.wakeup.wake());
+    this.background.run('forward entries to new homes', (signal) => this.sendPending(signal));
+  }
+
+  async stop(): Promise<void> {
+    this.release?.();
+    await this.background.stop();
+  }
+
+  wake(): void {
+    this.wakeup.wake();
+  }
+
+  /** Schedules another transfer to the new home, after more entries arrived for an account that has moved. */
+  owe(account: string, epoch: number): void {
+    this.background.run('record entries pending for a new home', async () => {
+      await this.deps.leases.given(account, epoch, false);
+      this.wakeup.wake();
+    });
+  }
+
+  /** Sends an account's entries to its new home. Returns false after a failure, which is retried later. */
+  async give(account: string, epoch: number, home: string): Promise<boolean> {
+    const { clock, offerAccount } = this.deps;
+    try {
+      await within(clock, SEND_TIMEOUT_MS, this.background.signal, (limit) => offerAccount(home, account, limit));
+      await this.deps.leases.given(account, epoch);
+      return true;
+    } catch (error) {
+      const reason = describeError(error);
+      this.deps.logger.info(
+        { account, home, reason },
+        "failed to send an account's entries to its new home; will retry",
+      );
+      return false;
+    }
+  }
+
+  private async sendPending(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const connected = new Set(listReachablePeerIds(this.deps.holders));
+      let failed = false;
+      for (const { account, epoch, home } of this.deps.leases.toGive()) {
+        if (signal.aborted) return;
+        if (this.deps.isBusy(account) || !connected.has(home)) continue;
+        if (!(await this.give(account, epoch, home))) failed = true;
+      }
+      // After a failure, ignore wakeups: holders change every second, which would cause a retry every second.
+      if (failed) await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
+      else await this.wakeup.wait(signal);
+    }
+  }
+}
+
+export function listReachablePeerIds(holders: HolderList): string[] {
+  return holders
+    .list()
+    .filter(isHolderReachable)
+    .map((holder) => holder.peer);
+}

@@ -1,0 +1,98 @@
+/**
+ * Tracks the changes of this node's accounts that exist only on an unreachable former home, so that users can be told
+ * what is missing. The coordinator derives them from the segment heads that each home reported. It is queried when an
+ * account arrives, and repeatedly while changes are missing.
+ */
+import { type ChangedObjectCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
+import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+
+export interface StrandedChanges {
+  /** The name of the institution whose node has the changes. */
+  name: string;
+  changes: number;
+  /** The number of affected items of each type, or undefined if unknown. */
+  things: ChangedObjectCounts | undefined;
+}
+
+/** Describes the missing changes for a user, for example "2 datasets and 1 history". */
+export function describeStrandedChanges({ changes, things }: StrandedChanges): string {
+  const named = things === undefined ? '' : describeChangedObjects(things);
+  const unnamed = changes - Object.values(things ?? {}).reduce((sum, count) => sum + count, 0);
+  const more = unnamed === 1 ? '1 change' : `${unnamed} changes`;
+  if (named === '') return more;
+  return unnamed > 0 ? `${named}, and ${more} more` : named;
+}
+
+const POLL_MS = 3000;
+const ACCOUNTS_MAX = 10_000;
+
+export class StrandedChangesTracker implements LifecycleService {
+  private readonly accounts = new Map<string, StrandedChanges[]>();
+  private readonly background: BackgroundTasks;
+  private cancel: Cancel | undefined;
+  private isPolling = false;
+
+  constructor(
+    private readonly deps: {
+      /**
+       * Queries the directory for the account's missing changes.
+       * @throws `directory/away`, `directory/not-home`
+       */
+      ask: (account: string) => Promise<StrandedChanges[]>;
+      /** Called when some of the account's missing changes have reached the repository and can be fetched from it. */
+      onCame: (account: string) => Promise<void>;
+      clock: Clock;
+      logger: Logger;
+    },
+  ) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+  }
+
+  async start(): Promise<void> {
+    this.cancel = this.deps.clock.every(POLL_MS, () => this.pollAll());
+  }
+
+  async stop(): Promise<void> {
+    this.cancel?.();
+    await this.background.stop();
+  }
+
+  of(account: string): StrandedChanges[] {
+    return this.accounts.get(account) ?? [];
+  }
+
+  /** Queries the directory for the account's changes that are stranded on other nodes, and caches the result. */
+  async look(account: string): Promise<void> {
+    try {
+      const waiting = await this.deps.ask(account);
+      if (total(waiting) < total(this.of(account))) await this.deps.onCame(account);
+      if (waiting.length > 0 && this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, waiting);
+      else this.accounts.delete(account);
+    } catch (error) {
+      // Retain the last result until the directory is reachable again.
+      if (this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, this.of(account));
+      this.deps.logger.debug({ account, err: error }, 'failed to query the changes stranded on other nodes');
+    }
+  }
+
+  private pollAll(): void {
+    if (this.isPolling || this.accounts.size === 0) return;
+    this.isPolling = true;
+    this.background.run('query stranded changes', async (signal) => {
+      try {
+        for (const account of [...this.accounts.keys()]) {
+          if (signal.aborted) return;
+          await this.look(account);
+        }
+      } finally {
+        this.isPolling = false;
+      }
+    });
+  }
+}
+
+function total(waiting: readonly StrandedChanges[]): number {
+  return waiting.reduce((sum, { changes }) => sum + changes, 0);
+}

@@ -1,0 +1,284 @@
+/**
+ * This folder implements a node's membership of a network: home nodes, replication, failover and drains.
+ * This file defines the network client, through which a node makes all requests to other nodes, as one small interface
+ * per subject. It also has the standalone implementation; the member's is in app/member.ts. A node can join while it
+ * runs, so consumers take a `NetworkClientRef` of the interface they need and read `now` at each call.
+ */
+
+import type { RunRequirement } from '../../protocol/account/needs.js';
+import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import type { Reachability } from '../../protocol/calls/join.js';
+import type { LeaseSource } from '../../protocol/log/account-log.js';
+import { defineErrors } from '../../protocol/runtime/errors.js';
+import type { P2pHostStats } from '../../protocol/runtime/p2p/host.js';
+import type { UserHomeClient } from '../accounts/administration/remote-users.js';
+import type { RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
+import type { RemotePasswordReset } from '../accounts/auth/password-links.js';
+import { DelegatingUserDirectory } from '../accounts/current-directory.js';
+import type { Directory } from '../accounts/directory.js';
+import { accountErrors } from '../accounts/errors.js';
+import type { RemoteOpenIdSignIn } from '../accounts/openid/sign-in.js';
+import type { RemoteLandings } from '../data/landings/landings.js';
+import type { RemoteLibraries } from '../data/sharing/copy-restrictions.js';
+import type { RemoteAccounts } from '../data/sharing/owners.js';
+import { type HomeNodeClient, standaloneHomeNodeClient } from '../jobs/handover/outbox.js';
+import type { TemporaryShutdown } from './away/absence.js';
+import type { BundleService } from './bundles/bundles.js';
+import type { RemoteDeletionCheck } from './deletion/deletion-policy.js';
+import type { DrainProcedure } from './drain/procedure.js';
+import type { ErasureAuthority } from './erasure/authority.js';
+import type { RequestProxyServices } from './failover/fallback-router.js';
+import { type AccountHomeGate, SwitchableAccountHomeGate } from './homes/home-gate.js';
+import type { MissingItemExplainer } from './homes/waiting-ids.js';
+import type { LibraryLogLookup } from './institutions/library-links.js';
+import type { NetworkSnapshot } from './network-snapshot.js';
+import type { OutsideCopyEraser } from './placement/outside-copies.js';
+import type { ReplicationSendStats } from './replication/blob-replicator.js';
+import { SwitchableHolderList } from './replication/current-holders.js';
+import type { HolderList } from './replication/holders.js';
+import type { LogReplicator } from './replication/log-replicator.js';
+
+const nodeErrors = defineErrors('node', {
+  alone: {
+    kind: 'unavailable',
+    say: 'The file {blob} is missing from this node, and the node is not in a network from which to fetch it.',
+    mend: 'Restore the data folder from a backup.',
+  },
+});
+
+/** An account's preferred home node and the available choices, identified by PeerId. */
+export interface HomeNodePreference {
+  /** The PeerId of the preferred home node. Null on a standalone node. */
+  preferred: string | null;
+  /** The nodes that the user can choose as the preferred home. */
+  nodes: { id: string; name: string }[];
+}
+
+/** The statistics that a member node exports as metrics, in addition to `NetworkSnapshot`. */
+export interface MemberNetworkStats {
+  host: P2pHostStats | undefined;
+  sent: ReplicationSendStats;
+  /** When this node's network credential expires, in ms since the Unix epoch. */
+  credentialExpiresAt: number | undefined;
+}
+
+/** Operations that fetch, replicate and delete data that other nodes also hold. */
+export interface NetworkDataClient {
+  /**
+   * Fetches a blob into this node's store. `from` is a peer that is known to have it. With `size`, small blobs are
+   * fetched in batches.
+   * @throws `node/alone`, `blobs/unavailable`
+   */
+  bringBlob(
+    blob: string,
+    signal: AbortSignal,
+    onComing?: IncomingBlobCallback,
+    from?: string,
+    size?: number,
+  ): Promise<void>;
+  /** Queries the other holders and returns whether any of them has the blob. */
+  isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
+  readonly mayDelete: RemoteDeletionCheck;
+  /** Exchanges tools and reference data with other members. Absent on a standalone node. */
+  readonly bundles?: BundleService | undefined;
+  /** Starts and tracks account erasures through the coordinator. Absent on a standalone node. */
+  readonly erasures?: ErasureAuthority | undefined;
+  readonly outsideCopies?: Pick<OutsideCopyEraser, 'begin' | 'list'>;
+  /** The replication state of entries that other nodes wrote for accounts whose home is this node. */
+  readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
+  /** Whether replication is paused. */
+  isPaused(): boolean;
+  setPaused(paused: boolean): void;
+}
+
+/** Network operations on accounts and their home nodes. */
+export interface NetworkAccountsClient {
+  /** Remote calls to an account's home node, on behalf of a user who is connected to this node. */
+  readonly accountCalls: RemotePasswordReset &
+    RemoteOpenIdSignIn &
+    RemoteAnonymousDataImporter &
+    RemoteLandings &
+    RemoteLibraries;
+  /** Finds the owner of an item at another home, and fetches that account's latest entries. */
+  readonly otherHomes: RemoteAccounts;
+  /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
+  readonly userHomes?: UserHomeClient;
+  readonly libraryLinks?: Pick<LibraryLogLookup, 'of'>;
+  /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
+  readonly waitingIds?: Pick<MissingItemExplainer, 'explain'>;
+  /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
+  asks(account: string, isWork: boolean): () => void;
+  /**
+   * Returns the account's preferred home node, after setting it to `node` if given.
+   * @throws `directory/…`
+   */
+  prefer(account: string, node?: string): Promise<HomeNodePreference>;
+}
+
+export interface NetworkJobsClient {
+  /** Reports finished and abandoned jobs to their account's home. */
+  readonly jobCalls: HomeNodeClient;
+}
+
+/** Queries about the tools and reference data that other nodes have. */
+export interface NetworkToolsClient {
+  /** Returns the PeerIds of the other serving nodes that advertise all of `needs`. Placement rules are not applied. */
+  nodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]>;
+  /** Returns the distinct display names of the other serving nodes that advertise all of `needs`. */
+  namesOfNodesWith(needs: readonly RunRequirement[], signal: AbortSignal): Promise<string[]>;
+  /**
+   * Handles a request for tools that this node lacks. If the user's preferred node has one of them, moves the account
+   * there, now or as soon as that node is healthy.
+   * @throws `homes/moved`, so that the request is repeated on that node
+   */
+  seekTools(account: string, needs: readonly RunRequirement[]): Promise<void>;
+}
+
+/** How users' requests reach this node, and which peers may forward them. */
+export interface NetworkRouting {
+  /** Proxies users' requests to other nodes. Undefined on a standalone node. */
+  readonly detour: RequestProxyServices | undefined;
+  /** Whether the coordinator is or recently was down, in which case sessions issued by temporary homes are accepted. */
+  readonly takesDetours: boolean;
+  /** Whether the member list has the peer. */
+  admits(peer: string): boolean;
+  /** The network's address for users. */
+  readonly networkUrl: string | undefined;
+}
+
+export interface NetworkStatus {
+  /** Returns the addresses at which peers can reach this node. */
+  addresses(): string[];
+  /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
+  isUpgraded(): boolean;
+  facts(): NetworkSnapshot | undefined;
+  figures(): MemberNetworkStats | undefined;
+  /** Number of blobs requested from peers, and how many of them were located through the DHT. */
+  readonly fetched: { asked: number; dht: number };
+}
+
+export interface NetworkStartupSignals {
+  /** Resolves when the first attempt to register with the coordinator has succeeded or failed. */
+  readonly tried: Promise<void>;
+  /** Resolves when this node has verified which accounts it is still the home of. */
+  whenChecked(): Promise<void>;
+  /** Resolves when this node is registered, with the result of the coordinator's check of its public URL. */
+  whenRegistered(signal: AbortSignal): Promise<Reachability | undefined>;
+}
+
+export interface NetworkShutdownControl {
+  /** The steps and planning of a drain. Undefined on a standalone node. */
+  readonly leaving: DrainProcedure | undefined;
+  /** Performs the temporary shutdown of `galaxy-node away`. Undefined on a standalone node. */
+  readonly absence: TemporaryShutdown | undefined;
+  /** Flushes to peers the data that only this node has. */
+  bringAway(what: 'all' | 'last changes'): Promise<void>;
+  stop(): Promise<void>;
+}
+
+/** The complete network client. Only its two implementations and the composition root use the whole interface. */
+export interface NetworkClient
+  extends NetworkDataClient,
+    NetworkAccountsClient,
+    NetworkJobsClient,
+    NetworkToolsClient,
+    NetworkRouting,
+    NetworkStatus,
+    NetworkStartupSignals,
+    NetworkShutdownControl {}
+
+/** A reference to the network client in use, which is replaced when the node joins a network. */
+export interface NetworkClientRef<T> {
+  readonly now: T;
+}
+
+/** A member's network client, with the objects that consumers retain or subscribe to. */
+export interface JoinedNetworkClient extends NetworkClient {
+  readonly holders: HolderList;
+  /** Decides which accounts this node serves, as their home or as their temporary home. */
+  readonly served: AccountHomeGate;
+  readonly directory: Directory;
+}
+
+export const standaloneNetworkClient: NetworkClient = {
+  accountCalls: {
+    sendLink: async () => {},
+    choose: () => Promise.reject(accountErrors('bad-link')),
+    enter: () => Promise.reject(accountErrors('elsewhere')),
+    takeVisitor: () => Promise.reject(accountErrors('elsewhere')),
+    landing: async () => undefined,
+    restrictCopies: () => Promise.reject(accountErrors('elsewhere')),
+  },
+  jobCalls: standaloneHomeNodeClient,
+  otherHomes: {
+    ownerOf: async () => undefined,
+    refresh: async () => {},
+    refreshSharedWith: async () => {},
+    refreshPublished: async () => {},
+  },
+  leaving: undefined,
+  absence: undefined,
+  detour: undefined,
+  takesDetours: false,
+  bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
+  isHeldElsewhere: async () => false,
+  // A standalone node has no peers that could still need the blobs.
+  mayDelete: async () => [],
+  logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
+  asks: () => () => {},
+  nodesWith: async () => [],
+  namesOfNodesWith: async () => [],
+  seekTools: async () => {},
+  prefer: async (_account, node) => {
+    if (node !== undefined) throw directoryErrors('no-such-node');
+    return { preferred: null, nodes: [] };
+  },
+  isPaused: () => false,
+  setPaused: () => {},
+  bringAway: async () => {},
+  admits: () => false,
+  networkUrl: undefined,
+  addresses: () => [],
+  isUpgraded: () => true,
+  facts: () => undefined,
+  figures: () => undefined,
+  fetched: { asked: 0, dht: 0 },
+  tried: Promise.resolve(),
+  whenChecked: async () => {},
+  whenRegistered: async () => undefined,
+  stop: async () => {},
+};
+
+export class SwitchableNetworkClient {
+  readonly holders = new SwitchableHolderList();
+  readonly homes: SwitchableAccountHomeGate;
+  readonly directory: DelegatingUserDirectory;
+  private current = standaloneNetworkClient;
+
+  constructor(deps: { leases: LeaseSource; directory: Directory }) {
+    this.homes = new SwitchableAccountHomeGate(deps);
+    // On a member, epoch 0 marks an account that was created before joining and that the network's directory has not
+    // accepted.
+    this.directory = new DelegatingUserDirectory(
+      deps.directory,
+      (account) => deps.leases.current(account)?.epoch === 0,
+    );
+  }
+
+  get now(): NetworkClient {
+    return this.current;
+  }
+
+  get isAlone(): boolean {
+    return this.current === standaloneNetworkClient;
+  }
+
+  /** Switches all consumers to the member's network client after the node has joined. */
+  use(network: JoinedNetworkClient): void {
+    this.current = network;
+    this.holders.use(network.holders);
+    this.homes.use(network.served);
+    this.directory.use(network.directory);
+  }
+}

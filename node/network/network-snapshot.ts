@@ -1,0 +1,63 @@
+/** Types that describe a member node's view of its network, for status pages and metrics. */
+import type { PeerStatus } from '../../protocol/calls/register.js';
+import type { Liveness } from '../../protocol/membership/liveness.js';
+import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
+import type { BlobRepairTotals } from './replication/blob-replicator.js';
+import type { MissingHolder } from './replication/holder-watch.js';
+import type { Holder } from './replication/holders.js';
+
+/** A snapshot of the peer adapter's state, in plain values that keep no connection alive. */
+export interface NetworkSnapshot {
+  name: string;
+  /** The network's address for users. */
+  url: string;
+  /** Whether this node has a working registration with the coordinator. */
+  registered: boolean;
+  /** Time of the last message from the coordinator, in ms since the Unix epoch; 0 if none since startup. */
+  heardAt: number;
+  /** The institutions that host the coordinator's machines, excluding the original machine. */
+  coordinatorSites?: string[] | undefined;
+  /** The reason why the coordinator currently rejects this node's registration, if it does. */
+  problem: string | undefined;
+  /** The coordinator's version; undefined until this process has registered. */
+  coordinatorVersion?: string | undefined;
+  /** The result of the coordinator's check that browsers can reach this node's public URL. */
+  reachable: { ok: boolean; reason: string } | undefined;
+  /** Connection details for `galaxy-node doctor`. */
+  diagnosis?: ConnectionDiagnostics;
+  holders: readonly Holder[];
+  /** Number of failed-over accounts that this node served as a temporary home and has not handed back yet. */
+  guests?: number;
+  statuses: readonly PeerStatus[];
+  repair?: RepairStatus;
+  /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
+  livenessOf?: (peer: string) => Liveness | undefined;
+  /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */
+  waitingFor?: (account: string) => readonly PendingRemoteChanges[];
+}
+
+export interface ConnectionDiagnostics {
+  /** Why the last registration failed; null while the node is registered. */
+  failure: string | null;
+  /** How far this machine's clock is ahead of the coordinator's; null until it has been measured. */
+  clockAheadMs: number | null;
+  /** The validity period of this node's credential. Null if the member list has no credential for this node. */
+  credential: { issuedAt: number; expiresAt: number } | null;
+  /** Counters of the fast transfer channel. Absent if the channel is disabled. */
+  fastLane?: FastChannelCounters | undefined;
+}
+
+export interface RepairStatus extends BlobRepairTotals {
+  /** Holders whose copies are not counted because the holder is not responding. */
+  missing: MissingHolder[];
+  /** Time since a holder's confirmed copies were last checked; null if never. Older versions omit the field. */
+  comparedAgoMs?: number | null;
+}
+
+export interface PendingRemoteChanges {
+  /** The name of the node that holds the changes. */
+  name: string;
+  changes: number;
+  /** A readable summary of the changes, such as "2 datasets and 1 history". */
+  what: string;
+}

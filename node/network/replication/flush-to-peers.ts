@@ -1,0 +1,60 @@
+/**
+ * Waits before a graceful stop until all data has at least one copy on a peer, so that users who continue on other
+ * nodes miss nothing. The replicators do the sending; the wait ends early if no holder can accept more. It does not
+ * wait for the full number of copies.
+ */
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { type HolderList, isHolderReachable } from './holders.js';
+import type { Ledger } from './ledger.js';
+import type { DurabilityTracker } from './replication.js';
+
+export interface FlushToPeersDeps {
+  replication: Pick<DurabilityTracker, 'onlyHere'>;
+  ledger: Pick<Ledger, 'onChange'>;
+  holders: HolderList;
+  isPaused: () => boolean;
+  /** Whether no holder accepts any of the remaining files. */
+  isStuck: () => boolean;
+  /** Counts the remaining changes that have no allowed holder. */
+  unplaceable?: () => number;
+  clock: Clock;
+  logger: Logger;
+}
+
+const POLL_MS = 100;
+
+/** Waits up to `waitMs` until peers have all data that exists only on this node. Returns whether they do. */
+export async function flushToPeers(
+  deps: FlushToPeersDeps,
+  {
+    waitMs,
+    onLeft,
+    signal,
+  }: { waitMs: number; signal?: AbortSignal; onLeft?: (left: ReturnType<DurabilityTracker['onlyHere']>) => void },
+): Promise<boolean> {
+  const { replication, ledger, holders, clock, logger } = deps;
+  const limit = startDeadline(clock, waitMs, signal);
+  const wakeup = new WakeupSignal(clock);
+  const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
+  const canProgress = ({ changes }: { changes: number }) =>
+    !deps.isPaused() &&
+    (changes > (deps.unplaceable?.() ?? 0) || !deps.isStuck()) &&
+    holders.list().some((holder) => holder.serving && isHolderReachable(holder));
+  try {
+    let left = replication.onlyHere();
+    while (left.changes + left.objects > 0 && canProgress(left) && !limit.signal.aborted) {
+      onLeft?.(left);
+      await wakeup.wait(limit.signal, POLL_MS);
+      left = replication.onlyHere();
+    }
+    if (left.changes + left.objects === 0) return true;
+    logger.warn(left, 'some changes and files exist only on this node and are unavailable until it is back');
+    return false;
+  } finally {
+    limit.cancel();
+    for (const release of releases) release();
+  }
+}

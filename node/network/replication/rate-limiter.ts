@@ -1,0 +1,101 @@
+/** Applies the operator's bandwidth limits and hours to replication, unless `drain --now` overrides them. */
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
+import type { TransferRateLimiter } from './holders.js';
+import { isWithinTimeWindow, MINUTE_MS } from './hours.js';
+
+export interface ReplicationBandwidthLimits {
+  /** The hours during which copies beyond the first are sent (see hours.ts). */
+  hours?: string | null;
+  /** The bandwidth limit for replication to all holders combined. */
+  maxBytesPerSecond?: number | null;
+  /** The bandwidth limit for replacing lost copies. Repairs also count against `maxBytesPerSecond`. */
+  repairBytesPerSecond?: number | null;
+  /**
+   * The bandwidth limit while users send requests. Encrypting and verifying at full speed would slow down this node and
+   * the gateway.
+   */
+  busyBytesPerSecond?: number | null;
+}
+
+export class ReplicationRateLimiter {
+  /** Whether `drain --now` overrides all bandwidth limits and hours. */
+  isUrgent = false;
+  private all: Throttle | undefined;
+  private repairsOut: Throttle | undefined;
+  private busy: Throttle | undefined;
+  /** The earliest monotonic time at which the next repair fetch may start. */
+  private fetchAtMs = 0;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly limits: ReplicationBandwidthLimits,
+    private readonly isBusy: () => boolean = () => false,
+  ) {
+    this.renew();
+  }
+
+  /**
+   * Recreates the throttles after the limits have changed, dropping any accumulated delay. Existing pacers retain the
+   * old limits.
+   */
+  renew(): void {
+    const { clock, limits } = this;
+    this.fetchAtMs = 0;
+    const throttle = (perSecond: number | null | undefined) => (perSecond ? new Throttle(clock, perSecond) : undefined);
+    this.all = throttle(limits.maxBytesPerSecond);
+    this.repairsOut = throttle(limits.repairBytesPerSecond);
+    this.busy = throttle(limits.busyBytesPerSecond);
+  }
+
+  isOpen(): boolean {
+    const { hours } = this.limits;
+    return this.isUrgent || !hours || isWithinTimeWindow(hours, new Date(this.clock.now()));
+  }
+
+  /**
+   * Returns the delay until the replication hours are next checked (each minute, as the clock may change), or undefined
+   * if none are set.
+   */
+  nextLookMs(): number | undefined {
+    return this.limits.hours ? MINUTE_MS - (this.clock.now() % MINUTE_MS) : undefined;
+  }
+
+  /**
+   * Returns a rate limiter for a push, or undefined if no limit is set. It decides per chunk, so a push speeds up once
+   * it becomes urgent.
+   */
+  pacer(isRepair: boolean): TransferRateLimiter | undefined {
+    const always = [isRepair ? this.repairsOut : undefined, this.all].filter((one) => one !== undefined);
+    const { busy } = this;
+    if (always.length === 0 && busy === undefined) return undefined;
+    const take = async (throttles: readonly Throttle[], bytes: number, signal?: AbortSignal) => {
+      for (const throttle of throttles) await throttle.take(bytes, signal);
+    };
+    return (bytes, signal) => {
+      const throttles = busy !== undefined && this.isBusy() ? [busy, ...always] : always;
+      return this.isUrgent || throttles.length === 0 ? undefined : take(throttles, bytes, signal);
+    };
+  }
+
+  /**
+   * Returns the delay until the next blob may be fetched for a repair. Blobs are fetched unthrottled, so the limit
+   * applies on average.
+   */
+  fetchInMs(): number {
+    return this.isUrgent ? 0 : Math.max(0, this.fetchAtMs - this.clock.monotonic());
+  }
+
+  /**
+   * Charges a repair fetch against the limit, and returns a refund function. Failed fetches are refunded; the one that
+   * completes the blob pays in full.
+   */
+  chargeFetch(bytes: number): () => void {
+    const { repairBytesPerSecond } = this.limits;
+    const ms = repairBytesPerSecond && !this.isUrgent ? (bytes * 1000) / repairBytesPerSecond : 0;
+    this.fetchAtMs = Math.max(this.fetchAtMs, this.clock.monotonic()) + ms;
+    return () => {
+      this.fetchAtMs -= ms;
+    };
+  }
+}

@@ -1,0 +1,36 @@
+/** Decides whether the local copy of an account log is current when the account's home does not respond. */
+import type { LogExtent } from '../../../protocol/calls/sharing.js';
+import type { VersionVector } from '../../../protocol/log/segment.js';
+
+export interface LogFreshnessEvidence {
+  self: string;
+  ours: VersionVector;
+  /** The version vector of each peer that responded. */
+  theirs: ReadonlyMap<string, VersionVector>;
+  /** How far the log extends according to the coordinator, if it responded. */
+  extent: LogExtent | undefined;
+  /** The partners that the home last announced as up to date. Undefined if no such announcement is known. */
+  followers: readonly string[] | undefined;
+  /** How many of the peers that the home would choose as holders did not answer, the repository included. */
+  silent: number;
+}
+
+/** Maximum number of unresponsive holders to tolerate. A safe change is on two holders, so one cannot hide it. */
+const SILENT_MAX = 1;
+
+export function isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }: LogFreshnessEvidence): boolean {
+  // Without any response, this node cannot know whether the home has written more.
+  if (isEmpty(ours) || (theirs.size === 0 && extent === undefined)) return false;
+  const lacks = (segment: string, seq: number) => (ours[segment]?.seq ?? 0) < seq;
+  if (Object.entries(extent?.segments ?? {}).some(([segment, seq]) => lacks(segment, seq))) return false;
+  for (const vector of theirs.values()) {
+    if (Object.entries(vector).some(([segment, { seq }]) => lacks(segment, seq))) return false;
+  }
+  if (extent?.isComplete) return true;
+  if (followers === undefined) return silent <= SILENT_MAX;
+  return followers.some((peer) => peer === self || !isEmpty(theirs.get(peer) ?? {}));
+}
+
+function isEmpty(vector: VersionVector): boolean {
+  return Object.keys(vector).length === 0;
+}

@@ -1,0 +1,150 @@
+/**
+ * The inventory of this machine's container images and conda environments. It is loaded at startup, before any job, and
+ * refreshed in the background: a folder when its modification time changes, an engine every minute. Jobs and requests
+ * never trigger a listing. Folders are polled, because network file systems do not support watching.
+ */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { listEngineImages } from './engine-images.js';
+import { BIOCONTAINERS_PREFIX, ImageNames } from './image-names.js';
+import { CachedListing, type ListingSource } from './listing.js';
+import { hasImageStore } from './requirement-engine.js';
+import type { InstalledSoftware, RequirementOptions } from './requirements.js';
+
+export interface SoftwareInventoryDeps {
+  clock: Clock;
+  log: Logger;
+  /** File system access. Defaults to the real file system. */
+  disk?: {
+    stat(folder: string): Promise<{ mtimeMs: number; ino: number }>;
+    readdir(folder: string): Promise<string[]>;
+  };
+}
+
+const FOLDER_EVERY_MS = 5000;
+const ENGINE_EVERY_MS = 60_000;
+/**
+ * Minimum age of a folder's modification time before it is trusted: timestamps are too coarse to show a second change.
+ */
+const SETTLED_MS = 2000;
+const NAMES_MAX = 1_000_000;
+const NAMES_PER_BATCH = 2000;
+
+export class SoftwareInventory implements InstalledSoftware {
+  private readonly folder: CachedListing<ImageNames> | undefined;
+  private readonly engine: CachedListing<ImageNames> | undefined;
+  private readonly conda: CachedListing<Set<string>> | undefined;
+  private readonly background: BackgroundTasks;
+  private started: Promise<void> | undefined;
+
+  constructor(
+    private readonly deps: SoftwareInventoryDeps,
+    { path, container, conda, isCondaOptional = false, engineEnvironment }: RequirementOptions,
+  ) {
+    this.background = new BackgroundTasks(deps);
+    if (container?.folder !== undefined) {
+      this.folder = new CachedListing(
+        deps,
+        folderSource(deps, container.folder, () => new ImageNames()),
+      );
+    }
+    if (conda)
+      this.conda = new CachedListing(deps, {
+        ...folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
+        isOptional: isCondaOptional,
+      });
+    const engine = container?.engine;
+    if (engine !== undefined && hasImageStore(engine)) {
+      this.engine = new CachedListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
+    }
+  }
+
+  get inFolder(): ImageNames | undefined {
+    return this.folder?.value;
+  }
+
+  get inEngine(): ImageNames | undefined {
+    return this.engine?.value;
+  }
+
+  get environments(): ReadonlySet<string> | undefined {
+    return this.conda?.value;
+  }
+
+  get problems(): string[] {
+    return this.listings().flatMap(({ problem }) => problem ?? []);
+  }
+
+  /** Refreshes all listings once, without starting background polling. */
+  async look(): Promise<void> {
+    await Promise.all(this.listings().map((one) => one.look(this.background.signal)));
+  }
+
+  start(): Promise<void> {
+    this.started ??= this.look().then(() => {
+      for (const one of this.listings()) this.background.run('list programs', (signal) => this.poll(one, signal));
+    });
+    return this.started;
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  private async poll(listing: CachedListing<unknown>, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await sleep(this.deps.clock, listing.source.everyMs, signal);
+      await listing.look(signal);
+    }
+  }
+
+  private listings(): CachedListing<unknown>[] {
+    return [this.folder, this.engine, this.conda].filter((one) => one !== undefined);
+  }
+}
+
+interface Names {
+  add(name: string): unknown;
+}
+
+/** Creates a listing source for a folder. Reads only names, because entry types would cost a file system call each. */
+function folderSource<T extends Names>(deps: SoftwareInventoryDeps, folder: string, empty: () => T): ListingSource<T> {
+  const { clock, disk = { stat, readdir } } = deps;
+  return {
+    what: folder,
+    everyMs: FOLDER_EVERY_MS,
+    async stamp() {
+      const { mtimeMs, ino } = await disk.stat(folder);
+      return Math.abs(clock.now() - mtimeMs) < SETTLED_MS ? undefined : `${mtimeMs} ${ino}`;
+    },
+    read: async (signal) => addInBatches(empty(), await disk.readdir(folder), signal),
+  };
+}
+
+function engineSource(engine: 'podman' | 'docker', environment: Record<string, string>): ListingSource<ImageNames> {
+  return {
+    what: `The images of ${engine}`,
+    everyMs: ENGINE_EVERY_MS,
+    stamp: async () => undefined,
+    async read(signal) {
+      const ours = (await listEngineImages(engine, environment, signal)).filter((name) =>
+        name.startsWith(BIOCONTAINERS_PREFIX),
+      );
+      const names = ours.map((name) => name.slice(BIOCONTAINERS_PREFIX.length));
+      return addInBatches(new ImageNames(), names, signal);
+    },
+  };
+}
+
+async function addInBatches<T extends Names>(into: T, names: readonly string[], signal: AbortSignal): Promise<T> {
+  if (names.length > NAMES_MAX) throw new Error(`it has ${names.length} entries; the limit is ${NAMES_MAX}`);
+  for (let at = 0; at < names.length; at += NAMES_PER_BATCH) {
+    await yieldToEventLoop();
+    signal.throwIfAborted();
+    for (const name of names.slice(at, at + NAMES_PER_BATCH)) into.add(name);
+  }
+  return into;
+}

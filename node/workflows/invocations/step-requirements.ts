@@ -1,0 +1,124 @@
+/**
+ * The pinned tool and reference data of a workflow step, and the notification sent when the step must wait for them.
+ */
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
+import {
+  describeRunRequirement,
+  getRunRequirementKey,
+  type ReferenceDataEntry,
+  type RunRequirement,
+} from '../../../protocol/account/needs.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
+import { findDataTable, groupRowsByKey, type TableSource } from '../../toolbox/data-tables/line-files.js';
+import { getRowsForSelectValue } from '../../toolbox/data-tables/used-lines.js';
+import type { LoadedParameter } from '../../toolbox/loaded.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { createParameterFinder } from '../step-parameters.js';
+import type { Invocation } from './progress.js';
+import { readToolStateValue } from './step-state.js';
+
+export interface PinnedStepRequirements {
+  /** The step's pinned tool; undefined if it is not installed on this node. */
+  tool: Tool | undefined;
+  need: RunRequirement;
+  references: ReferenceDataEntry[];
+  /**
+   * Whether another node accepted the invocation, so a data table entry missing on this node may have existed there.
+   */
+  hasMoved: boolean;
+}
+
+export interface PinnedRequirements {
+  ofStep(invocation: Invocation, step: number): PinnedStepRequirements;
+  /**
+   * Returns the pinned data table entries of all steps. A key has the same content throughout the workflow, even if a
+   * step computes the key.
+   */
+  referencesOf(invocation: Invocation): ReferenceDataEntry[];
+  /** Whether this node's tools are known to be those that the workflow was invoked with. */
+  hasSameTools(invocation: Invocation): boolean;
+  complete(invocation: Invocation, signal: AbortSignal): Promise<void>;
+}
+
+/**
+ * Thrown when this node lacks a tool or reference data for planning a step. The scheduler retries once it is available.
+ */
+export class MissingRequirementError extends Error {
+  constructor(readonly need: RunRequirement) {
+    super(`the step needs ${describeRunRequirement(need)}`);
+  }
+}
+
+/**
+ * Throws `MissingRequirementError` for the first reference whose key is not in its data table. Contents are compared when the jobs
+ * run.
+ */
+export function requireDataTableEntries(tables: TableSource, lines: readonly ReferenceDataEntry[]): void {
+  for (const { table: name, key } of lines) {
+    const table = findDataTable(tables, name);
+    if (!table || !groupRowsByKey(table).has(key))
+      throw new MissingRequirementError({ kind: 'reference', table: name, key });
+  }
+}
+
+/**
+ * Returns everything that a node needs to plan a blocked step. For planning, a data table key is enough, whatever its
+ * content.
+ */
+export function getPlanningRequirements(
+  need: RunRequirement,
+  pinned: PinnedStepRequirements | undefined,
+): RunRequirement[] {
+  if (pinned === undefined) return [need];
+  return [
+    need,
+    pinned.need,
+    ...pinned.references.map(({ table, key }): RunRequirement => ({ kind: 'reference', table, key })),
+  ];
+}
+
+/** Returns the data table entries that `state` selects for the parameters that failed validation. */
+export function getRejectedTableEntries(
+  tool: Tool,
+  state: JsonObject,
+  errors: Record<string, string>,
+  tables: TableSource,
+): ReferenceDataEntry[] {
+  return Object.keys(errors).flatMap((path) =>
+    createParameterFinder(
+      tool.inputs,
+      state,
+    )(path).flatMap((parameter) =>
+      getRowsForSelectValue(parameter as LoadedParameter, readToolStateValue(state, path) ?? null, tables),
+    ),
+  );
+}
+
+/**
+ * Builds one notification per missing requirement, because Galaxy's invocation page cannot show why a step is waiting.
+ */
+export function buildWaitingNotification(
+  { view, record, definition }: Invocation,
+  need: RunRequirement,
+  now: number,
+): DraftEntry[] {
+  // The runs of a batch share one notification.
+  const id = deriveEntityId(record.workflow, 'wait-notice', record.history, getRunRequirementKey(need));
+  if (view.get('notification', id) || getNotificationPreferences(view).message?.enabled === false) return [];
+  const subject = `The workflow "${view.get('workflow', record.workflow)?.name ?? definition.name}" is waiting`;
+  const message = `A step needs ${describeRunRequirement(need)}. Your current node does not have the version with which the workflow was started. The workflow continues automatically when that version is installed, or when your account moves to a node that has it.`;
+  return [
+    createDraftEntry('notification.received', {
+      id,
+      source: 'galaxy_workflow_execution',
+      variant: 'warning',
+      category: 'message',
+      content: { category: 'message', subject, message },
+      createdAt: now,
+      publishedAt: now,
+      expiresAt: now + NOTIFICATION_LIFETIME_MS,
+    }),
+  ];
+}

@@ -1,0 +1,37 @@
+/** Sharing fields common to histories, pages, visualisations and workflows. */
+import { z } from 'zod';
+import { type ChangedObjectKind, defineEntry, entityId, PUBLISHED_INDEX_KEY } from '../kind.js';
+import type { RecordPatch } from '../patch.js';
+
+export const SHAREABLE_ITEM_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
+export type ShareableItemKind = (typeof SHAREABLE_ITEM_KINDS)[number];
+
+export interface SharingFields {
+  deleted?: boolean | undefined;
+  purged?: boolean | undefined;
+  /** Whether the item appears in the public list of published items. */
+  published?: boolean | undefined;
+  /** Whether anyone with the link can access the item. */
+  importable?: boolean | undefined;
+  /** The last path segment of the item's sharing link. */
+  slug?: string | null | undefined;
+  /** The accounts that may read the item, each mapped to its own id. Before 0.3.0 the value was the e-mail address. */
+  sharedWith: { [account: string]: string };
+  /** Whether the item has ever been shared with a user, even if it was unshared later. */
+  wasShared?: boolean;
+}
+
+export function getSharingAudience({ deleted, purged, published, sharedWith }: SharingFields): string[] {
+  return deleted || purged ? [] : [...(published ? [PUBLISHED_INDEX_KEY] : []), ...Object.keys(sharedWith)];
+}
+
+/** Defines the `KIND.shared` entry type for a shareable record kind. */
+export function defineSharingEntry(kind: string, thing: ChangedObjectKind) {
+  return defineEntry({
+    said: 'shares an item with the listed accounts; null revokes access',
+    schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),
+    patches: ({ id, with: sharedWith }): RecordPatch[] => [{ kind, id, keys: { sharedWith }, once: ['wasShared'] }],
+    thing,
+    blobs: 'none',
+  });
+}

@@ -1,0 +1,38 @@
+/** Fetches a peer's member list and merges it into the local one. Each item is verified by its own signature. */
+import { describeError } from '../runtime/errors.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Host } from '../runtime/p2p/host.js';
+import type { MemberList } from '../trust/members.js';
+import { callPeer } from '../wire/rpc.js';
+import { membersCall } from './members.js';
+
+/** Maximum number of pages to fetch. A full member list has about fifteen. */
+const PAGES_MAX = 100;
+
+export async function fetchMemberList(
+  deps: { host: Pick<Host, 'openStream'>; members: MemberList; log: Logger },
+  peer: string,
+  signal?: AbortSignal,
+): Promise<void> {
+  const { host, members, log } = deps;
+  try {
+    // Send the initial version with every request, so that merged pages do not make the lists look equal too early.
+    const version = members.version();
+    let after: string | undefined;
+    for (let pages = 0; pages < PAGES_MAX; pages++) {
+      const page = await callPeer(
+        host,
+        peer,
+        membersCall,
+        { version, ...(after === undefined ? {} : { after }) },
+        signal,
+      );
+      await members.merge(page.tokens);
+      // Stop at the last page, or if the peer's cursor does not advance.
+      if (page.next === undefined || (after !== undefined && page.next <= after)) return;
+      after = page.next;
+    }
+  } catch (error) {
+    log.debug({ peer, reason: describeError(error) }, 'failed to sync the member list with a peer');
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Accounts stored by another reducer version lack this version's index rows. Queries across all accounts use this
+ * module to wait until each such account has been loaded, which rebuilds it.
+ */
+import type { Store } from '../runtime/store/store.js';
+import { accountLogErrors } from './errors.js';
+import { LOG_NAMESPACE } from './namespaces.js';
+import { REDUCER_VERSION } from './reduce.js';
+import { accountRowSchema, type LogRowReader } from './rows.js';
+
+export class OutdatedAccountRebuilder {
+  private done: Promise<void> | undefined;
+  private isSaved = false;
+
+  constructor(
+    private readonly deps: {
+      store: Pick<Store, 'iterate'>;
+      rows: LogRowReader;
+      /** Loads an account, which rebuilds it if it is from another reducer version. */
+      load: (account: string) => Promise<unknown>;
+      /** Whether an account is erased. Erased accounts are never rebuilt, so they are skipped. */
+      isErased?: ((account: string) => boolean) | undefined;
+    },
+  ) {}
+
+  whenDone(): Promise<void> {
+    this.done ??= this.loadOld().catch((error: unknown) => {
+      this.done = undefined;
+      throw error;
+    });
+    return this.done;
+  }
+
+  /** Records that a full scan found no outdated accounts. None can appear while this version runs. */
+  noneIsOld(): void {
+    this.done ??= Promise.resolve();
+    this.isSaved = true;
+  }
+
+  /**
+   * Waits until all rebuilt index rows are on disk.
+   * @throws `log/not-folded` if some could not be saved, for example on a full disk
+   */
+  async whenSaved(): Promise<void> {
+    if (this.isSaved) return;
+    await this.loadOld();
+    if (this.isSaved) return;
+    const [account] = await this.old();
+    if (account !== undefined) throw accountLogErrors('not-folded', { account });
+    this.isSaved = true;
+  }
+
+  private async loadOld(): Promise<void> {
+    const old = await this.old();
+    if (old.length === 0) this.noneIsOld();
+    for (const account of old) await this.deps.load(account);
+  }
+
+  private async old(): Promise<string[]> {
+    const { store, rows } = this.deps;
+    const old: string[] = [];
+    for await (const [account, bytes] of store.iterate(LOG_NAMESPACE.account)) {
+      if (this.deps.isErased?.(account)) continue;
+      if (rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes).reducer !== REDUCER_VERSION)
+        old.push(account);
+    }
+    return old;
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Queries over all accounts that read one or two small rows per account instead of loading it. The results come from
+ * disk, so they reflect every completed append.
+ */
+import type { AccountRecord, AccountView } from '../account/records.js';
+import { isDomainError } from '../runtime/errors.js';
+import type { Store } from '../runtime/store/store.js';
+import type { OutdatedAccountRebuilder } from './account-rebuilder.js';
+import type { AccountTotals } from './account-totals.js';
+import { toPlainRecord } from './merge.js';
+import { getRecordStoreKey, LOG_NAMESPACE } from './namespaces.js';
+import { REDUCER_VERSION } from './reduce.js';
+import { type AccountRow, accountRowSchema, type LogRowReader } from './rows.js';
+
+export interface StoredAccountSummary {
+  account: string;
+  /**
+   * The account's totals. Undefined if the stored ones are missing or unreliable; loading the account recomputes them.
+   */
+  tally: AccountTotals | undefined;
+  /** An upper bound on the time of the account's last change on this node. */
+  changedUntil: number;
+}
+
+export interface AccountSummaryReaderDeps {
+  store: Pick<Store, 'get' | 'getSync' | 'iterate'>;
+  rows: LogRowReader;
+  refolding: Pick<OutdatedAccountRebuilder, 'noneIsOld'>;
+  /** Loads an account without evicting active ones. */
+  view: (account: string) => Promise<AccountView>;
+}
+
+export class AccountSummaryReader {
+  constructor(private readonly deps: AccountSummaryReaderDeps) {}
+
+  /** Lists the summary of every account, in id order. */
+  async *all(): AsyncIterable<StoredAccountSummary> {
+    let isAnyOld = false;
+    for await (const [account, bytes] of this.deps.store.iterate(LOG_NAMESPACE.account)) {
+      const row = this.parseCurrentRow(account, bytes);
+      if (row === undefined) isAnyOld = true;
+      yield toSummary(account, row);
+    }
+    if (!isAnyOld) this.deps.refolding.noneIsOld();
+  }
+
+  async of(account: string): Promise<StoredAccountSummary> {
+    const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
+    return toSummary(account, bytes && this.parseCurrentRow(account, bytes));
+  }
+
+  /** Lists the accounts whose totals match the predicate or are unknown. */
+  async *where(isWanted: (tally: AccountTotals) => boolean): AsyncIterable<string> {
+    for await (const { account, tally } of this.all()) if (tally === undefined || isWanted(tally)) yield account;
+  }
+
+  /** Lists each account that has a segment from a writer outside the given set. */
+  async *writtenByOthers(writers: ReadonlySet<string>): AsyncIterable<string> {
+    let last: string | undefined;
+    for await (const [segment] of this.deps.store.iterate(LOG_NAMESPACE.position)) {
+      const [account = '', , writer = ''] = segment.split('/');
+      if (account === last || writers.has(writer)) continue;
+      last = account;
+      yield account;
+    }
+  }
+
+  /**
+   * Returns the account record, which has the e-mail address and username.
+   * @throws `log/corrupt`
+   */
+  async recordOf({ account, tally }: StoredAccountSummary): Promise<AccountRecord | undefined> {
+    const { store, rows, view } = this.deps;
+    if (tally === undefined) return (await view(account)).get('account', account);
+    const key = getRecordStoreKey(account, 'account', account);
+    const bytes = store.getSync(LOG_NAMESPACE.record, key);
+    return bytes && (toPlainRecord(rows.record(key, bytes)) as unknown as AccountRecord | undefined);
+  }
+
+  /**
+   * Parses an account row. Returns undefined if it is from another reducer version or corrupt; loading the account
+   * reports corruption.
+   */
+  private parseCurrentRow(account: string, bytes: Uint8Array): AccountRow | undefined {
+    try {
+      const row = this.deps.rows.json(accountRowSchema, LOG_NAMESPACE.account, account, bytes);
+      return row.reducer === REDUCER_VERSION ? row : undefined;
+    } catch (error) {
+      if (isDomainError(error, 'log/corrupt')) return undefined;
+      throw error;
+    }
+  }
+}
+
+function toSummary(account: string, row: AccountRow | undefined): StoredAccountSummary {
+  return { account, tally: row?.tally, changedUntil: row?.applied ?? Number.MAX_SAFE_INTEGER };
+}

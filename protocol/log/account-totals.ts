@@ -1,0 +1,63 @@
+/**
+ * Running totals of one account. They are stored in the account's row, which every batch writes anyway, so they need no
+ * extra write and are never stale. If they are absent, callers must load the account.
+ * One row per open job was rejected: it costs two more operations per job, and a missing row would go unnoticed.
+ */
+import { z } from 'zod';
+import { isInvocationInProgress } from '../account/kinds/invocation.js';
+import type { StoredRecord } from '../account/patch.js';
+import type { InvocationRecord } from '../account/records.js';
+import { toPlainRecord } from './merge.js';
+
+const count = z.number().int().nonnegative();
+
+export const accountTotalsSchema = z.object({
+  jobs: count,
+  /** The number of unfinished jobs. */
+  openJobs: count,
+  invocations: count,
+  /** The number of invocations that still need scheduling, cleanup or a notification. */
+  openInvocations: count,
+  /** The number of unpurged histories. */
+  histories: count,
+  datasets: count,
+  /** The total size of the account's files, if known. */
+  bytes: count.optional(),
+});
+export type AccountTotals = z.output<typeof accountTotalsSchema>;
+
+/** Maximum account size, in records, for which a node that only holds a copy computes the total file size. */
+const ADDED_UP_RECORDS_MAX = 10_000;
+
+export function createEmptyAccountTotals(): AccountTotals {
+  return { jobs: 0, openJobs: 0, invocations: 0, openInvocations: 0, histories: 0, datasets: 0 };
+}
+
+/** Adds a record to the totals or subtracts it. Records whose creation entry has not arrived are ignored. */
+export function addRecordToTotals(tally: AccountTotals, record: StoredRecord | undefined, by: 1 | -1): void {
+  if (record?.created === undefined) return;
+  if (record.kind === 'dataset') tally.datasets += by;
+  else if (record.kind === 'job') {
+    tally.jobs += by;
+    if (record.best.outcome === undefined) tally.openJobs += by;
+  } else if (record.kind === 'history') {
+    if (record.once.purged !== true) tally.histories += by;
+  } else if (record.kind === 'invocation') {
+    tally.invocations += by;
+    if (isInvocationInProgress(toPlainRecord(record) as unknown as InvocationRecord)) tally.openInvocations += by;
+  }
+}
+
+/** Updates the totals for a batch that was applied to `view`. `isOwn` is true if this process wrote the entries. */
+export function updateAccountTotals(
+  { tally, view }: { tally: AccountTotals; view: { readonly size: number; usedBytes(): number } },
+  changes: Iterable<{ before: StoredRecord | undefined; record: StoredRecord }>,
+  isOwn: boolean,
+): void {
+  for (const { before, record } of changes) {
+    addRecordToTotals(tally, before, -1);
+    addRecordToTotals(tally, record, 1);
+    if (record.kind === 'dataset' || record.kind === 'job') tally.bytes = undefined;
+  }
+  if (isOwn || view.size <= ADDED_UP_RECORDS_MAX) tally.bytes ??= view.usedBytes();
+}

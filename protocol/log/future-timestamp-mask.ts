@@ -1,0 +1,45 @@
+/**
+ * Masks the future apply times that a fast clock left in an account, displaying the time of detection instead. They are
+ * not rewritten on disk, because the current clock may be the wrong one.
+ */
+import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
+
+export class FutureTimestampMask {
+  /** The upper bound of the account's plausible apply times. */
+  private ceiling = Number.POSITIVE_INFINITY;
+  private highestHidden: number | undefined;
+  /** The time displayed instead of future timestamps. It is saved in the account's row, so it survives a restart. */
+  substitute: number | undefined;
+
+  /** Sets the upper bound of plausible times to `now`. `latest` is the time of the account's last change. */
+  reset(now: number, latest = this.ceiling): void {
+    if (latest > now) this.substitute = now;
+    this.ceiling = now;
+    this.highestHidden = undefined;
+  }
+
+  /** Whether the masking must be reset, because the clock went back or has passed all masked timestamps. */
+  isOutdated(now: number): boolean {
+    return this.ceiling > now || (this.highestHidden !== undefined && this.highestHidden <= now);
+  }
+
+  applied(time: number): void {
+    this.ceiling = Math.max(this.ceiling, time);
+  }
+
+  /**
+   * Returns the time to display for a change: `applied`, or the monotonic `writtenAt` if a slow clock made `applied`
+   * too early.
+   */
+  notBefore(applied: number, writtenAt: number): number {
+    const isReached = Number.isFinite(this.ceiling) && writtenAt <= this.ceiling;
+    return isReached && writtenAt > applied + CLOCK_ERROR_THRESHOLD_MS ? writtenAt : applied;
+  }
+
+  of(time: number): number {
+    if (time <= this.ceiling) return time;
+    this.highestHidden = Math.max(this.highestHidden ?? 0, time);
+    this.substitute = Math.min(this.substitute ?? this.ceiling, this.ceiling);
+    return this.substitute;
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * Persists the record index. Each batch writes its changed summaries as one numbered row, so the cost of an append does
+ * not grow with the account. Later rows override earlier ones. Opening an account reads only these rows, and compacts
+ * small ones if there are many.
+ */
+import { EventLoopYielder } from '../runtime/event-loop-yielder.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
+import { keyRangeUnder, LOG_NAMESPACE, toSortableKey } from './namespaces.js';
+import { addRecordSummaries, RecordIndex, type RecordSummary } from './record-index.js';
+import { createJsonPutOp, type LogRowReader } from './rows.js';
+import type { PendingIndexUpdates } from './view.js';
+
+/** Number of small rows above which loading compacts them. */
+const SMALL_ROWS_MAX = 64;
+/** Maximum number of summaries per row. Full rows are not compacted again. */
+const OUTLINES_PER_ROW = 10_000;
+/** Number of merged summaries that count as one step towards yielding to the event loop. */
+const OUTLINES_PER_STEP = 50;
+
+type OutlinesByKind = PendingIndexUpdates['outlines'];
+
+interface SmallRow {
+  key: string;
+  found: [kind: string, RecordSummary[]][];
+}
+
+export interface StoredRecordIndex {
+  outlines: RecordIndex;
+  times: Map<string, number>;
+  /** The sequence number of the last index row. */
+  last: number;
+  /** Optional operations that compact small rows. They must precede any other write to the account. */
+  joining: StoreOp[];
+}
+
+/** Converts a view's index changes to store operations. `last` is the number of the latest existing row. */
+export function createIndexUpdateOps(
+  account: string,
+  { outlines, times }: PendingIndexUpdates,
+  last: number,
+): { ops: StoreOp[]; last: number } {
+  const ops: StoreOp[] = [];
+  for (const batch of splitIntoRows(outlines))
+    ops.push(createJsonPutOp(LOG_NAMESPACE.outline, rowKey(account, ++last), batch));
+  for (const [name, applied] of times) {
+    ops.push({ ns: LOG_NAMESPACE.changed, key: `${account}/${name}`, value: String(applied) });
+  }
+  return { ops, last };
+}
+
+export async function readRecordIndex(
+  { store, rows }: { store: Pick<Store, 'iterate'>; rows: LogRowReader },
+  account: string,
+): Promise<StoredRecordIndex> {
+  const outlines = new RecordIndex();
+  const times = new Map<string, number>();
+  let last = 0;
+  let small: SmallRow[] = [];
+  for await (const [key, bytes] of store.iterate(LOG_NAMESPACE.outline, keyRangeUnder(account))) {
+    const all = rows.outlines(key, bytes);
+    for (const [kind, batch] of all) outlines.load(kind, batch);
+    last = Number(key.slice(account.length + 1));
+    if (all.reduce((size, [, batch]) => size + batch.length, 0) >= OUTLINES_PER_ROW) small = [];
+    else small.push({ key, found: all });
+  }
+  const ns = LOG_NAMESPACE.changed;
+  for await (const [key, bytes] of store.iterate(ns, keyRangeUnder(account))) {
+    const applied = Number(Buffer.from(bytes).toString('latin1'));
+    if (!Number.isSafeInteger(applied)) throw rows.corrupt(ns, key, 'it is not a timestamp');
+    times.set(key.slice(account.length + 1), applied);
+  }
+  if (small.length <= SMALL_ROWS_MAX) return { outlines, times, last, joining: [] };
+  return { outlines, times, ...(await compactRows(account, small, last)) };
+}
+
+/** Compacts small rows. There may be thousands, so it yields to the event loop regularly. */
+async function compactRows(
+  account: string,
+  small: readonly SmallRow[],
+  last: number,
+): Promise<Pick<StoredRecordIndex, 'last' | 'joining'>> {
+  const ns = LOG_NAMESPACE.outline;
+  const slices = new EventLoopYielder('opening an account');
+  const joined: OutlinesByKind = new Map();
+  const joining: StoreOp[] = [];
+  for (const { key, found } of small) {
+    joining.push({ ns, key, delete: true });
+    for (const [kind, batch] of found) {
+      addRecordSummaries(joined, kind, batch);
+      if (slices.isDue(batch.length / OUTLINES_PER_STEP)) await slices.pause();
+    }
+  }
+  for (const batch of splitIntoRows(joined)) {
+    // Encode now, because the store would otherwise encode all strings of the batch without yielding.
+    joining.push({ ns, key: rowKey(account, ++last), value: Buffer.from(JSON.stringify(batch)) });
+    await slices.pause();
+  }
+  return { last, joining };
+}
+
+/** Returns the operations that delete an account's record index, before a rebuild. */
+export async function createIndexDeletionOps(store: Pick<Store, 'iterate'>, account: string): Promise<StoreOp[]> {
+  const ops: StoreOp[] = [];
+  for (const ns of [LOG_NAMESPACE.outline, LOG_NAMESPACE.changed]) {
+    for await (const [key] of store.iterate(ns, keyRangeUnder(account))) ops.push({ ns, key, delete: true });
+  }
+  return ops;
+}
+
+function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: RecordSummary[] }> {
+  let piece: { [kind: string]: RecordSummary[] } = {};
+  let size = 0;
+  for (const [kind, ofKind] of outlines) {
+    for (const one of ofKind.values()) {
+      piece[kind] ??= [];
+      piece[kind].push(one);
+      if (++size < OUTLINES_PER_ROW) continue;
+      yield piece;
+      piece = {};
+      size = 0;
+    }
+  }
+  if (size > 0) yield piece;
+}
+
+function rowKey(account: string, number: number): string {
+  return `${account}/${toSortableKey(number)}`;
+}

@@ -1,0 +1,39 @@
+/**
+ * Reduces entries to records as a pure function, for rebuilding views and for tests. The result does not depend on the
+ * order or duplication of entries.
+ */
+import { entryToPatches } from '../account/entries.js';
+import { type AccountLogEntry, getWriteStamp } from '../account/entry.js';
+import type { StoredRecord } from '../account/patch.js';
+import { deepFreeze } from './canonical.js';
+import { mergePatch } from './merge.js';
+
+/**
+ * Increase this whenever the same entries produce different records or index rows. Records stored by another version
+ * are rebuilt from the entries.
+ */
+export const REDUCER_VERSION = 12;
+
+export type ReducibleEntry = Pick<AccountLogEntry, 'time' | 'writer' | 'type' | 'payload'>;
+
+/**
+ * Applies entries to a copy of `into`. Returns the records by `kind/id`, including those whose creation entry has not
+ * arrived.
+ */
+export function reduceEntries(
+  entries: Iterable<ReducibleEntry>,
+  into: ReadonlyMap<string, StoredRecord> = new Map(),
+): Map<string, StoredRecord> {
+  const records = new Map(into);
+  for (const entry of entries) applyEntryToRecords(records, entry);
+  return records;
+}
+
+/** Applies one entry to `records` in place, for callers that stream entries from disk. */
+export function applyEntryToRecords(records: Map<string, StoredRecord>, entry: ReducibleEntry): void {
+  const stamp = getWriteStamp(entry);
+  for (const patch of entryToPatches(entry.type, deepFreeze(entry.payload))) {
+    const name = `${patch.kind}/${patch.id}`;
+    records.set(name, mergePatch(records.get(name), patch, stamp));
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * Implements change subscriptions for one view (protocol/account/changes.ts). Each set of changed ids is bounded by the
+ * number of tracked records.
+ */
+import type { ChangedItems, HistoryItemLocation, ViewChanges } from '../account/changes.js';
+import { isHistoryItemKind, type RecordIndex } from './record-index.js';
+
+export class ViewChangeTracker implements ViewChanges {
+  private readonly itemSubscribers = new Map<string, ChangedItems[]>();
+  private readonly jobSubscribers: Set<string>[] = [];
+
+  constructor(private readonly outlines: RecordIndex) {}
+
+  get isFollowed(): boolean {
+    return this.itemSubscribers.size > 0 || this.jobSubscribers.length > 0;
+  }
+
+  prepareSome(): boolean {
+    return this.outlines.indexSome();
+  }
+
+  followItems(history: string): ChangedItems {
+    const items = this.outlines.itemsOf(history);
+    const changed = { dataset: new Set(items?.datasets), collection: new Set(items?.collections) };
+    this.itemSubscribers.set(history, [...(this.itemSubscribers.get(history) ?? []), changed]);
+    return changed;
+  }
+
+  followJobs(): Set<string> {
+    const changed = new Set(this.outlines.inOrder('job'));
+    this.jobSubscribers.push(changed);
+    return changed;
+  }
+
+  openJobIds(): Iterable<string> {
+    return this.outlines.openJobIds();
+  }
+
+  collectionsMadeBy(job: string): string[] {
+    const names = [...this.outlines.derivedFrom(`job/${job}`)];
+    return names.filter((name) => name.startsWith('collection/')).map((name) => name.slice('collection/'.length));
+  }
+
+  itemsBehind(job: string): HistoryItemLocation[] {
+    const items: HistoryItemLocation[] = [];
+    // Iterating a `Set` also visits values added meanwhile, and deduplication stops cycles of collections.
+    const names = new Set(this.outlines.derivedFrom(`job/${job}`));
+    for (const name of names) {
+      const [kind, id] = name.split('/') as [HistoryItemLocation['kind'], string];
+      const outline = this.outlines.get(kind, id);
+      if (outline?.history === undefined || outline.hidden) continue;
+      if (!outline.nested) items.push({ kind, id, history: outline.history });
+      for (const outer of this.outlines.derivedFrom(name)) names.add(outer);
+    }
+    return items;
+  }
+
+  /** Reports a changed record to subscribers. `history` is the history that contains it or that it has just left. */
+  note(kind: string, id: string, history: string | undefined): void {
+    if (kind === 'job') for (const changed of this.jobSubscribers) changed.add(id);
+    const following = history === undefined ? undefined : this.itemSubscribers.get(history);
+    if (following !== undefined && isHistoryItemKind(kind)) for (const changed of following) changed[kind].add(id);
+  }
+}

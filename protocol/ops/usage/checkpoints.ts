@@ -1,0 +1,45 @@
+/**
+ * The usage collector's checkpoints: its read position in each account log, and the few details that entries contain
+ * but records do not. They are committed after the resulting rows are on disk, so a crash in between only rewrites the
+ * same rows.
+ */
+import { readJson, type Store, type StoreOp } from '../../runtime/store/store.js';
+
+export const USAGE_CHECKPOINT_NAMESPACE = 'usage.note';
+
+/** An overlay of uncommitted checkpoints on top of the committed ones. */
+export class UsageCheckpoints {
+  private readonly written = new Map<string, string>();
+
+  constructor(private readonly below: UsageCheckpoints | Pick<Store, 'get'>) {}
+
+  get size(): number {
+    return this.written.size;
+  }
+
+  /** Reads a checkpoint. Values written by a different pass over the log are ignored. */
+  async find<T>(pass: string, key: string): Promise<T | undefined> {
+    const note = await this.stored(key);
+    return note?.[0] === pass ? (note[1] as T) : undefined;
+  }
+
+  put(pass: string, key: string, value: unknown): void {
+    this.written.set(key, JSON.stringify([pass, value]));
+  }
+
+  take(above: UsageCheckpoints): void {
+    for (const [key, value] of above.written) this.written.set(key, value);
+  }
+
+  ops(): StoreOp[] {
+    return Array.from(this.written, ([key, value]) => ({ ns: USAGE_CHECKPOINT_NAMESPACE, key, value }));
+  }
+
+  private async stored(key: string): Promise<[pass: string, value: unknown] | undefined> {
+    const text = this.written.get(key);
+    if (text !== undefined) return JSON.parse(text);
+    return this.below instanceof UsageCheckpoints
+      ? this.below.stored(key)
+      : readJson(await this.below.get(USAGE_CHECKPOINT_NAMESPACE, key));
+  }
+}

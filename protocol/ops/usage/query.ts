@@ -1,0 +1,67 @@
+/** Queries the usage tables of a data folder. It only reads, so it works whether or not the program is running. */
+import { isDomainError } from '../../runtime/errors.js';
+import type { QueryLimits, UsageQueryEngine } from './engine.js';
+import { usageErrors } from './errors.js';
+import { readUsageState, type UsageState } from './files.js';
+import { listUsageBatches, takeBatchesWithinLimit } from './layout.js';
+import type { Table } from './report.js';
+import { USAGE_FORMAT } from './tables.js';
+
+/**
+ * Maximum amount of unmerged batches that a query loads. More accumulate only during a backfill or when merges fail.
+ */
+export const QUERY_BATCH_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
+const ATTEMPTS_MAX = 3;
+/** A start date later than any record, which makes the tables appear empty. */
+const NEVER = '9999-01-01';
+
+export interface UsageQueryRequest {
+  folder: string;
+  sql: string;
+  /** The first day to include, as YYYY-MM-DD. */
+  from: string;
+  limits: QueryLimits;
+}
+
+export interface UsageQueryResult {
+  table: Table;
+  /** The state of the usage folder. Undefined if it has no readable records, in which case the tables were empty. */
+  state: UsageState | undefined;
+  /** Whether some unmerged batches were left out of the result. */
+  isBehind: boolean;
+}
+
+/**
+ * Runs an SQL query on the usage tables.
+ * @throws The errors of `UsageQueryEngine.query`.
+ */
+export async function queryUsageTables(
+  engine: Pick<UsageQueryEngine, 'query'>,
+  request: UsageQueryRequest,
+  signal?: AbortSignal,
+): Promise<UsageQueryResult> {
+  const { folder, sql, from, limits } = request;
+  for (let attempt = 1; ; attempt++) {
+    const { state, batches } = await readPendingBatches(folder);
+    const loaded = takeBatchesWithinLimit(batches, QUERY_BATCH_LIMITS);
+    const work = { folder, sql, from: state ? from : NEVER, batches: loaded.map(({ path }) => path) };
+    try {
+      return { table: await engine.query(work, limits, signal), state, isBehind: loaded.length < batches.length };
+    } catch (error) {
+      // Retry, because a merge may have removed a file after it was listed.
+      if (attempt === ATTEMPTS_MAX || !isDomainError(error, 'usage/unreadable')) throw error;
+    }
+  }
+}
+
+async function readPendingBatches(folder: string) {
+  try {
+    // Read the state last, so that a batch merged and removed in between is not mistaken for a pending one.
+    const batches = await listUsageBatches(folder);
+    const found = await readUsageState(folder);
+    const state = found?.format === USAGE_FORMAT ? found : undefined;
+    return { state, batches: batches.filter(({ number }) => state !== undefined && number > state.merged) };
+  } catch (cause) {
+    throw usageErrors('unreadable', { folder, reason: (cause as Error).message }, { cause });
+  }
+}

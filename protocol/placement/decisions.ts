@@ -1,0 +1,83 @@
+/**
+ * Pure placement decisions. Each function returns the reason why a placement is forbidden, or undefined if it is
+ * allowed.
+ */
+
+/** Names of institutions. Null allows all. */
+export type InstitutionAllowList = readonly string[] | null;
+
+export interface PlacementOwnerInfo {
+  /** The institution at which the user registered, or undefined if unknown. */
+  institution: string | undefined;
+  maySendTo: InstitutionAllowList;
+  isLocalOnly: boolean;
+}
+
+export interface PlacementNodeInfo {
+  institution: string | undefined;
+  /** Whether the node's version enforces placement rules. An older one could pass the data to any member. */
+  knowsRules: boolean;
+  /** Whether the account was created on this node. */
+  isOrigin: boolean;
+  mayHoldFrom: InstitutionAllowList;
+  hosts: InstitutionAllowList;
+}
+
+export function findStorageRuleViolation(
+  owner: PlacementOwnerInfo,
+  node: PlacementNodeInfo | 'repository',
+): string | undefined {
+  const isOwn = node !== 'repository' && isOwnNode(owner, node);
+  const ownerName = owner.institution ?? 'its institution';
+  if (owner.isLocalOnly && !isOwn) return `the account is local-only, so its data stays at ${ownerName}`;
+  if (node === 'repository') return undefined;
+  const nodeName = node.institution ?? 'an unknown member';
+  if (!isOwn && !allows(owner.maySendTo, node.institution)) {
+    return `${ownerName} does not allow its users' data at ${nodeName} (replication.maySendTo)`;
+  }
+  if (!isOwn && owner.institution !== undefined && !allows(node.mayHoldFrom, owner.institution)) {
+    return `${nodeName} does not store data from ${ownerName} (replication.mayHoldFrom)`;
+  }
+  // Exempt the origin node, so that it can still fetch its users' files during a rolling upgrade.
+  const needsRules = owner.isLocalOnly || (owner.maySendTo !== null && !node.isOrigin);
+  if (needsRules && !node.knowsRules) return `the node of ${nodeName} runs a version that ignores placement rules`;
+  return undefined;
+}
+
+/**
+ * Returns why the standby must not hold an account's data. Both the repository and the standby's institution must be
+ * allowed.
+ */
+export function findStandbyRuleViolation(
+  owner: PlacementOwnerInfo,
+  institution: string | undefined,
+): string | undefined {
+  const reason = findStorageRuleViolation(owner, 'repository');
+  if (reason !== undefined || institution === undefined) return reason;
+  return findStorageRuleViolation(owner, {
+    institution,
+    knowsRules: true,
+    isOrigin: false,
+    mayHoldFrom: null,
+    hosts: null,
+  });
+}
+
+export function findHostingRuleViolation(owner: PlacementOwnerInfo, node: PlacementNodeInfo): string | undefined {
+  const reason = findStorageRuleViolation(owner, node);
+  if (reason !== undefined || isOwnNode(owner, node) || allows(node.hosts, owner.institution)) return reason;
+  return `${node.institution} does not host users of ${owner.institution ?? 'other institutions'} (hosting.institutions)`;
+}
+
+/** The institutions that every list allows. */
+export function intersectAllowLists(lists: readonly InstitutionAllowList[]): InstitutionAllowList {
+  return lists.reduce((all, list) => (all === null ? list : all.filter((name) => allows(list, name))), null);
+}
+
+function isOwnNode(owner: PlacementOwnerInfo, node: PlacementNodeInfo): boolean {
+  return node.isOrigin || (owner.institution !== undefined && owner.institution === node.institution);
+}
+
+function allows(list: InstitutionAllowList, institution: string | undefined): boolean {
+  return list === null || (institution !== undefined && list.includes(institution));
+}

@@ -1,0 +1,204 @@
+/**
+ * Rollback copies of a closed store, taken before a format change. Each is in `upgrade/format-N/`, with `store/`,
+ * `folder.json` and `copy.json`. LevelDB's tables are immutable, so they are hard-linked where possible, which is fast
+ * and initially needs no space. A copy is renamed into place when complete.
+ */
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { yieldToEventLoop } from '../../clock.js';
+import { type DataFolder, folderErrors, makeFolder, writeDurably } from '../../data-folder.js';
+import { describeError, isDomainError } from '../../errors.js';
+import { assertStoreIntact } from '../store.js';
+import { upgradeErrors } from './errors.js';
+import { STORE_FOLDER_NAME, writeStoreFormat } from './store-format.js';
+
+const COPIES = 'upgrade';
+const METADATA_FILE = 'copy.json';
+/** Marker file that exists while a rollback copy is being restored. It contains the copy's format. */
+const RESTORE_MARKER = 'putting-back';
+const TABLE = /^\d+\.(?:ldb|sst)$/;
+const COPY_NAME = /^format-([1-9]\d{0,8})$/;
+
+const metadataSchema = z.object({
+  takenAt: z.number(),
+  /** Whether the format change has finished, so that the live store may have newer data than this copy. */
+  isOvertaken: z.boolean(),
+});
+
+export interface RollbackCopy extends z.output<typeof metadataSchema> {
+  format: number;
+  path: string;
+  bytes: number;
+}
+
+export type ByteProgressCallback = (done: number, total: number) => void;
+type Folder = Pick<DataFolder, 'path' | 'file'>;
+
+function getCopyPath(folder: Folder, format: number): string {
+  return folder.file(COPIES, `format-${format}`);
+}
+
+/**
+ * Creates a rollback copy of the closed store, replacing any earlier copy of that format.
+ * @throws `upgrade/no-copy-made`
+ */
+export async function createRollbackCopy(
+  folder: Folder,
+  format: number,
+  now: number,
+  progress: ByteProgressCallback,
+): Promise<void> {
+  const path = getCopyPath(folder, format);
+  const tempPath = `${path}.tmp`;
+  try {
+    rmSync(tempPath, { recursive: true, force: true });
+    await clone(folder.file(STORE_FOLDER_NAME), join(tempPath, STORE_FOLDER_NAME), progress);
+    writeStoreFormat(join(tempPath, STORE_FOLDER_NAME), format);
+    assertStoreIntact(join(tempPath, STORE_FOLDER_NAME), { mustExist: true });
+    writeDurably(tempPath, 'folder.json', readFileSync(folder.file('folder.json')));
+    writeDurably(tempPath, METADATA_FILE, JSON.stringify({ takenAt: now, isOvertaken: false }));
+    remove(path);
+    renameSync(tempPath, path);
+    sync(folder.file(COPIES));
+    sync(folder.path);
+  } catch (cause) {
+    if (existsSync(tempPath)) rmSync(tempPath, { recursive: true });
+    const reason = (isDomainError(cause) ? cause.message : describeError(cause)).replace(/\.$/, '');
+    throw upgradeErrors('no-copy-made', { folder: folder.path, reason }, { cause });
+  }
+}
+
+/** Lists the rollback copies, oldest format first. Ignores those without readable metadata. */
+export function listRollbackCopies(folder: Folder): RollbackCopy[] {
+  const names = existsSync(folder.file(COPIES)) ? readdirSync(folder.file(COPIES)) : [];
+  return names
+    .flatMap((name) => {
+      const format = Number(COPY_NAME.exec(name)?.[1] ?? 0);
+      return format === 0 ? [] : (findRollbackCopy(folder, format) ?? []);
+    })
+    .sort((a, b) => a.format - b.format);
+}
+
+export function findRollbackCopy(folder: Folder, format: number): RollbackCopy | undefined {
+  const path = getCopyPath(folder, format);
+  try {
+    const metadata = metadataSchema.parse(JSON.parse(readFileSync(join(path, METADATA_FILE), 'utf8')));
+    return { format, path, bytes: getStoreSizeBytes(join(path, STORE_FOLDER_NAME)), ...metadata };
+  } catch {
+    return undefined;
+  }
+}
+
+export function markRollbackCopyOutdated(folder: Folder, format: number): void {
+  const copy = findRollbackCopy(folder, format);
+  if (copy !== undefined)
+    writeDurably(copy.path, METADATA_FILE, JSON.stringify({ takenAt: copy.takenAt, isOvertaken: true }));
+}
+
+export function removeRollbackCopies(folder: Folder): void {
+  for (const { path } of listRollbackCopies(folder)) remove(path);
+  rmSync(folder.file(COPIES), { recursive: true, force: true });
+}
+
+/**
+ * Replaces the store's files with a rollback copy, which is retained. The store's folder stays, since it may be a link
+ * or mount point.
+ */
+export async function restoreRollbackCopy(
+  folder: DataFolder,
+  copy: RollbackCopy,
+  progress: ByteProgressCallback,
+): Promise<void> {
+  writeDurably(folder.file(COPIES), RESTORE_MARKER, String(copy.format));
+  await finishPendingRollback(folder, progress);
+}
+
+export function isRollbackInProgress(folder: Folder): boolean {
+  return existsSync(folder.file(COPIES, RESTORE_MARKER));
+}
+
+/** Completes a pending restore of a rollback copy, and returns whether there was one. Call before opening the store. */
+export async function finishPendingRollback(
+  folder: DataFolder,
+  progress: ByteProgressCallback = () => {},
+): Promise<boolean> {
+  if (!isRollbackInProgress(folder)) return false;
+  const file = folder.file(COPIES, RESTORE_MARKER);
+  const copy = findRollbackCopy(folder, Number(readFileSync(file, 'latin1')));
+  if (copy === undefined)
+    throw folderErrors('damaged', { file, reason: 'the rollback copy that it refers to is missing' });
+  const store = folder.file(STORE_FOLDER_NAME);
+  for (const name of listFiles(store)) rmSync(join(store, name));
+  await clone(join(copy.path, STORE_FOLDER_NAME), store, progress);
+  // Remove the marker before lowering the format: once an older version can run, its store must not be replaced again.
+  rmSync(file);
+  sync(folder.file(COPIES));
+  folder.setFormat(copy.format);
+  return true;
+}
+
+export function getStoreSizeBytes(store: string): number {
+  // A running process may delete a file at any moment.
+  const sizeOf = (name: string) => statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0;
+  return listFiles(store).reduce((sum, name) => sum + sizeOf(name), 0);
+}
+
+function listFiles(folder: string): string[] {
+  if (!existsSync(folder)) return [];
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => (entry.isFile() ? [entry.name] : []));
+}
+
+async function clone(from: string, to: string, progress: ByteProgressCallback): Promise<void> {
+  makeFolder(to);
+  const total = getStoreSizeBytes(from);
+  let done = 0;
+  progress(done, total);
+  for (const name of listFiles(from)) {
+    const [source, target] = [join(from, name), join(to, name)];
+    if (!TABLE.test(name) || !tryLink(source, target)) {
+      copyFileSync(source, target);
+      sync(target);
+    }
+    done += statSync(target).size;
+    progress(done, total);
+    await yieldToEventLoop();
+  }
+  sync(to);
+}
+
+function tryLink(source: string, target: string): boolean {
+  try {
+    linkSync(source, target);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Deletes a copy, metadata first, so that remains after a crash are not mistaken for a valid copy. */
+function remove(copy: string): void {
+  rmSync(join(copy, METADATA_FILE), { force: true });
+  rmSync(copy, { recursive: true, force: true });
+}
+
+function sync(path: string): void {
+  const file = openSync(path, 'r');
+  try {
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+}

@@ -1,0 +1,13 @@
+/** A promise together with the function that resolves it. */
+export interface Deferred {
+  ended: Promise<void>;
+  end: () => void;
+}
+
+export function waited(): Deferred {
+  let end: () => void = () => {};
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
+  return { ended, end };
+}

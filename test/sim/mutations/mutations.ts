@@ -1,0 +1,162 @@
+/**
+ * Faults that the product once had, each with the edits that bring it back and with what finds it then. The edits are made
+ * to the source as it is loaded (apply-mutation.ts), so the product has no switch for them.
+ */
+import type { SCRIPTS } from './scripts.js';
+
+/** `mended` stands exactly once in the file, which is named from the project's root. */
+export type Edit = readonly [file: string, mended: string, faulty: string];
+
+/** The script of the same name breaks this promise. */
+interface InWorld {
+  name: keyof typeof SCRIPTS;
+  breaks: string;
+}
+
+/** The fault lies in a part that worlds replace by a double: this test of the real part fails. */
+export interface BelowDoubles {
+  name: string;
+  test: { file: string; title: string };
+}
+
+export type Mend = (InWorld | BelowDoubles) & { edits: readonly Edit[] };
+
+const LOST = 'nothing acknowledged is lost';
+const SERVED = 'everybody is served';
+
+export const MENDS: readonly Mend[] = [
+  {
+    name: 'upload-two-crashes',
+    breaks: LOST,
+    edits: [
+      ['node/jobs/outputs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
+      ['protocol/account/outcome-rank.ts', 'isUnable(outcome) ? UNABLE : ', ''],
+      ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
+      ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
+    ],
+  },
+  {
+    name: 'safe-word',
+    breaks: LOST,
+    edits: [['node/network/replication/replication.ts', 'safe &&= this.isLogSafe(', 'this.isLogSafe(']],
+  },
+  {
+    name: 'tus-then-drain',
+    breaks: LOST,
+    edits: [['node/network/homes/hand-over.ts', 'await uploads.leave(account, signal);', ';']],
+  },
+  {
+    name: 'drain-race',
+    breaks: 'a drain ends well',
+    edits: [['coordinator/drains/may-leave.ts', "{ may: 'wait', for: names }", "{ may: 'not' }"]],
+  },
+  {
+    name: 'restored-node',
+    breaks: LOST,
+    edits: [['coordinator/members/admission.ts', 'if (isSaid && ', 'if (false && ']],
+  },
+  {
+    name: 'full-node-read',
+    breaks: SERVED,
+    edits: [['protocol/log/account-cache.ts', "if (purpose === 'write') await", 'await']],
+  },
+  {
+    name: 'full-node-upload',
+    breaks: LOST,
+    edits: [['node/jobs/dispatch/after-run.ts', 'if (!isNoRoom(error)) {', '{']],
+  },
+  {
+    name: 'write-in-hand-over',
+    breaks: SERVED,
+    edits: [['protocol/wire/http-proxy.ts', ' || hadNoEffect(answer)', '']],
+  },
+  {
+    name: 'stop-tail',
+    breaks: LOST,
+    edits: [
+      ['node/network/shutdown.ts', "await neighbours.now.bringAway('all');", ';'],
+      ['node/network/shutdown.ts', "await neighbours.now.bringAway('last changes');", ';'],
+    ],
+  },
+  {
+    name: 'restored-coordinator',
+    breaks: 'everybody has a home',
+    edits: [
+      [
+        'coordinator/peers/registration.ts',
+        'if (witness !== undefined) await terms.hear(',
+        'if (false) await terms.hear(',
+      ],
+      ['node/network/homes/assignments.ts', 'await this.remind(held, term);', ';'],
+    ],
+  },
+  {
+    name: 'restored-revocation',
+    breaks: 'a revoked node stays out',
+    edits: [['coordinator/peers/registration.ts', 'bringMembers(this.deps, peer, limit)', 'Promise.resolve()']],
+  },
+  {
+    name: 'folder-fsync',
+    breaks: SERVED,
+    edits: [['protocol/blobs/blob-committer.ts', 'this.deps.disk.syncFolder(folder)', 'Promise.resolve()']],
+  },
+  {
+    name: 'outcome-twice',
+    breaks: 'a job ends once',
+    edits: [['node/jobs/handover/ranked-outcome.ts', 'isKnown ? undefined :', 'isKnown ? good :']],
+  },
+  {
+    name: 'late-account',
+    breaks: 'a drain ends',
+    edits: [['node/network/drain/freeze.ts', 'await accounts.handOver(context);', '']],
+  },
+  {
+    name: 'lost-upload',
+    breaks: LOST,
+    edits: [['node/jobs/handover/job-handover.ts', ' && !accepting.has(id)', '']],
+  },
+  {
+    name: 'replaced-result',
+    breaks: 'a good result stays',
+    edits: [
+      ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
+      ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
+    ],
+  },
+  {
+    name: 'lost-writer',
+    breaks: LOST,
+    edits: [['node/network/homes/orphaned-entries.ts', 'await this.findAccounts();', '']],
+  },
+  {
+    name: 'clock-jump',
+    test: {
+      file: 'test/unit/protocol/runtime/p2p/long-run.test.ts',
+      title: 'is still asked when the clock was set back',
+    },
+    edits: [['protocol/runtime/p2p/libp2p-node.ts', 'time = systemClock.monotonic()', 'time']],
+  },
+  {
+    name: 'failed-sync',
+    test: {
+      file: 'test/unit/protocol/runtime/store.test.ts',
+      title: 'says that a batch is saved which is there when it was opened again',
+    },
+    edits: [
+      ['protocol/runtime/store/store.ts', 'return this.settle(mark, cause);', 'return writeError(this.folder, cause);'],
+    ],
+  },
+  {
+    name: 'store-fsync',
+    test: {
+      file: 'test/unit/protocol/log/crash.test.ts',
+      title: 'has everything that it acknowledged, in its entries and in its views',
+    },
+    edits: [['protocol/runtime/store/store.ts', '(batch, { sync: true })', '(batch, { sync: false })']],
+  },
+  {
+    name: 'stop-a-copy',
+    test: { file: 'test/unit/protocol/runtime/control.test.ts', title: 'is not reached through a copy of the folder' },
+    edits: [['protocol/runtime/data-folder.ts', 'return number === folderNumber(folder);', 'return true;']],
+  },
+];

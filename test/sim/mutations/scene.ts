@@ -1,0 +1,313 @@
+/**
+ * A directed world: a script says what happens, where a seeded world draws it. What must hold afterwards is left to the same
+ * checks. A script that cannot reach its situation throws a plain error, which is never taken for a broken promise.
+ */
+import { z } from 'zod';
+import { getDatasetContent } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Chance } from '../chance.js';
+import { Broken, USER_CHECKS } from '../checks.js';
+import { type Backup, Gone, type Machine } from '../machine.js';
+import type { NodeMachine } from '../node-machine.js';
+import { submitTool } from '../requests.js';
+import { sendFile } from '../tus.js';
+import { User } from '../user.js';
+import { Web } from '../web.js';
+import { World, type WorldOptions } from '../world.js';
+
+const SETTLE_MS = 45_000;
+const WAIT_MAX_MS = 15 * 60_000;
+
+export interface Script {
+  nodes: number;
+  /** By the name of the node: Uppsala, Freiburg, Lyon, Delft, Porto, Tartu, Ghent, Turin. */
+  setups?: WorldOptions['setups'];
+  /** With the gateway and the nodes' API. */
+  hasWeb?: boolean;
+  play(scene: Scene): Promise<void>;
+}
+
+interface SentFile {
+  user: User;
+  id: string;
+  text: string;
+}
+
+/** Rejects with `Broken` when a promise does not hold. */
+export async function playScript(script: Script, options: Partial<WorldOptions> = {}): Promise<void> {
+  const world = await World.create({ seed: 'directed', setups: script.setups, ...options, nodes: script.nodes });
+  try {
+    const scene = new Scene(world, script.hasWeb ? new Web(world) : undefined);
+    await world.found();
+    await script.play(scene);
+    await scene.check();
+  } finally {
+    await world.end();
+  }
+}
+
+export class Scene {
+  private readonly users: User[] = [];
+  /** Files that were acknowledged to their senders, and that no job has taken yet. */
+  private readonly sent: SentFile[] = [];
+  private readonly kept: { user: User; dataset: string; text: string }[] = [];
+  private readonly revoked: NodeMachine[] = [];
+
+  constructor(
+    readonly world: World,
+    readonly web: Web | undefined,
+  ) {}
+
+  node(name: string): NodeMachine {
+    const node = this.world.nodes.find((one) => one.name === name);
+    if (node === undefined) throw new Error(`this world has no node ${name}`);
+    return node;
+  }
+
+  /** She signs up at that node and makes a history, of which others get their copies. */
+  async user(name: string, at: NodeMachine): Promise<User> {
+    const { world } = this;
+    const user = new User(name, world, new Chance(name));
+    user.place = at.place;
+    this.users.push(user);
+    await world.pass(2000);
+    await world.until(user.act());
+    await world.until(user.newHistory());
+    if (this.homeOf(user) !== at) throw new Error(`${name} did not sign up at ${at.name}`);
+    await world.pass(3000);
+    return user;
+  }
+
+  /** Leaves a user who is about to be erased out of the checks. */
+  forget(user: User): void {
+    this.users.splice(this.users.indexOf(user), 1);
+    if (user.account !== undefined) this.world.watch.erased(user.account);
+  }
+
+  /** By the coordinator's word. */
+  homeOf({ account = '' }: User): NodeMachine | undefined {
+    const home = this.world.coordinator.parts.directory.homeOf(account);
+    return this.world.nodes.find(({ key }) => key.peerId === home);
+  }
+
+  /** Resolves when she has the answer; the job that makes it a dataset has not ended yet. */
+  upload(user: User, text?: string): Promise<void> {
+    return this.world.until(user.upload(historyOf(user), text));
+  }
+
+  /** Uploads the text, and resolves with the id of its dataset when that is ready. */
+  async dataset(user: User, text?: string): Promise<string> {
+    await this.upload(user, text);
+    const dataset = [...user.memory.uploads.keys()].at(-1) as string;
+    await this.result(user, dataset);
+    return dataset;
+  }
+
+  /** Submits a job on the dataset `input`. The script has to check its result. */
+  run(
+    user: User,
+    tool: string,
+    input: string,
+    more: { ref?: string; version?: string } = {},
+  ): Promise<{ job: string; output: string }> {
+    const request = { history: historyOf(user), tool, input, ...more };
+    return this.world.until(user.ask(`runs ${tool}`, (_parts, account, node) => submitTool(node, account, request)));
+  }
+
+  /** Waits until the job of a dataset has ended. `text` is the content, or the message of a failure. */
+  async result(user: User, dataset: string): Promise<{ state: string; text: string }> {
+    const { world } = this;
+    const read = () =>
+      user.ask(`looks at dataset ${dataset}`, async ({ log, datasets }, account) => {
+        const view = await log.view(account);
+        const record = view.get('dataset', dataset);
+        const content = record && getDatasetContent(view, record);
+        if (content?.state !== 'ok') return content && { state: content.state, text: content.info ?? '' };
+        return { state: 'ok', text: (await datasets.text(view, dataset, 1_000_000)).text ?? '' };
+      });
+    for (const end = world.time.now + WAIT_MAX_MS; world.time.now < end; await world.pass(1000)) {
+      const result = await world.until(read());
+      if (result !== undefined) return result;
+    }
+    throw new Error(`the script waited in vain for dataset ${dataset}`);
+  }
+
+  /** Waits for a good result, which must still be there when everything is checked. */
+  async keepResult(user: User, dataset: string): Promise<void> {
+    const { state, text } = await this.result(user, dataset);
+    if (state !== 'ok') throw new Error(`the script needs a good result, and dataset ${dataset} is ${state}: ${text}`);
+    this.kept.push({ user, dataset, text });
+  }
+
+  /** She sends a file by TUS, and uses it only when everything is checked. */
+  async send(user: User): Promise<void> {
+    const text = `sent by ${user.name} at step ${this.world.trace.steps}\n`;
+    const sending = user.ask('sends a file', ({ uploads }, account) => sendFile(uploads, account, text));
+    this.sent.push({ user, text, id: await this.promised('everybody is served', user, sending) });
+  }
+
+  /** Returns a program of hers that makes a history through the network's address, and repeats nothing. */
+  async program(user: User): Promise<() => Promise<void>> {
+    const { world, web } = this;
+    if (web === undefined) throw new Error('this script needs hasWeb');
+    const key = await world.until(
+      user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)),
+    );
+    return async () => {
+      const name = `history ${user.memory.histories.size} of a program`;
+      const answer = await this.promised('everybody is served', user, web.post('/api/histories', key, { name }));
+      user.memory.histories.set(z.object({ id: z.string() }).parse(answer).id, { name });
+      world.trace.step(`${user.name} has ${name}`);
+    };
+  }
+
+  /** How many of her jobs have an outcome at that node. */
+  async endedJobs({ account = '' }: User, node: NodeMachine): Promise<number> {
+    const view = await this.world.until(node.ask(({ log }) => log.view(account)));
+    return [...view.list('job')].filter(({ outcome }) => outcome !== undefined).length;
+  }
+
+  /** An operator gives her another home. */
+  async rehome(user: User, to: NodeMachine): Promise<void> {
+    const { world } = this;
+    await world.until(world.coordinator.running.rehome({ login: user.name }, to.key.peerId));
+    await this.untilAt(user, to);
+  }
+
+  untilAt({ name, account = '' }: User, node: NodeMachine): Promise<void> {
+    return this.until(`${name} is at home at ${node.name}`, () => node.parts.homes.status(account).at === 'here');
+  }
+
+  /** Resolves as soon as the node calls each of her datasets safe. */
+  async untilSafe({ name, account = '' }: User, node: NodeMachine): Promise<void> {
+    const { world } = this;
+    const isSafe = () =>
+      node.ask(async ({ log, replication }) => {
+        const view = await log.view(account);
+        const said = await Promise.all([...view.list('dataset')].map((one) => replication.durability(view, one)));
+        return said.every(({ state }) => state === 'safe');
+      });
+    for (const end = world.time.now + WAIT_MAX_MS; !(await world.until(isSafe())); await world.pass(100)) {
+      if (world.time.now > end) throw new Error(`the script waited in vain until all of ${name} is safe`);
+    }
+    world.trace.step(`${node.name} calls all of ${name} safe`);
+  }
+
+  /** Cuts its lines to the others, by default to all. Returns what mends them. */
+  cutOff(machine: Machine, others: Machine[] = [...this.world.nodes, this.world.coordinator]): () => void {
+    const { network, trace } = this.world;
+    const names = others.filter((other) => other !== machine).map(({ name }) => name);
+    const set = (how: 'cut' | 'mend') => {
+      trace.step(`${machine.name} ${how === 'cut' ? 'is cut off from' : 'reaches'} ${names.join(', ')}`);
+      for (const name of names) {
+        network[how](machine.name, name);
+        network[how](name, machine.name);
+      }
+    };
+    set('cut');
+    return () => set('mend');
+  }
+
+  /** Kills it first if it runs. */
+  async restart(machine: Machine & { start(): Promise<void> }): Promise<void> {
+    machine.kill();
+    this.world.trace.step(`${machine.name} starts`);
+    await this.world.until(machine.start());
+  }
+
+  lose(node: NodeMachine): void {
+    this.world.trace.step(`${node.name} is gone with its disk`);
+    node.burn();
+    this.world.remove(node);
+  }
+
+  putBack(machine: Machine, backup: Backup): void {
+    this.world.trace.step(`${machine.name} is put back from its backup`);
+    machine.burn();
+    machine.restore(backup);
+  }
+
+  async revoke(node: NodeMachine): Promise<void> {
+    await this.world.until(this.world.coordinator.running.revoke(node.key.peerId, 'its key was stolen'));
+    this.revoked.push(node);
+    this.world.trace.step(`${node.name} is revoked`);
+  }
+
+  /** Its disk is wiped once it has its receipt. `meanwhile` happens after the drain has begun. */
+  async drain(node: NodeMachine, meanwhile?: () => Promise<void>): Promise<void> {
+    const { time, trace } = this.world;
+    const ends: (Error | undefined)[] = [];
+    trace.step(`${node.name} is drained`);
+    node.onEnd = (problem) => ends.push(problem);
+    node.command('drain').catch((error: Error) => ends.push(error));
+    await meanwhile?.();
+    await time.runUntil(time.now + WAIT_MAX_MS, () => ends.length > 0);
+    if (ends.length === 0) throw new Broken('a drain ends', `${node.name} cannot leave`, [node.name]);
+    if (ends[0] !== undefined) throw new Broken('a drain ends well', `${node.name}: ${ends[0].message}`, [node.name]);
+    this.lose(node);
+  }
+
+  async until(what: string, holds: () => boolean): Promise<void> {
+    const { time, trace } = this.world;
+    await time.runUntil(time.now + WAIT_MAX_MS, holds);
+    if (!holds()) throw new Error(`the script waited in vain until ${what}`);
+    trace.step(what);
+  }
+
+  /** Everybody comes back by the network's address, the network settles, and every promise is looked at. */
+  async check(): Promise<void> {
+    const { world, users } = this;
+    for (const user of users) user.staysAt = undefined;
+    for (const user of users) await this.promised('everybody has a home', user, user.comeBack());
+    for (const file of this.sent.splice(0)) await this.promised('nothing acknowledged is lost', file.user, use(file));
+    await world.pass(SETTLE_MS);
+    for (const { name, key } of this.revoked) {
+      const state = world.coordinator.parts.registry.get(key.peerId)?.record.state;
+      if (state !== 'revoked') throw new Broken('a revoked node stays out', `${name} is ${state}`, ['coordinator']);
+    }
+    for (const { user, dataset, text } of this.kept) {
+      const now = await this.result(user, dataset);
+      if (now.state === 'ok' && now.text === text) continue;
+      throw new Broken('a good result stays', `dataset ${dataset} of ${user.name} is now ${now.state}: ${now.text}`);
+    }
+    for (const user of users) {
+      for (const check of USER_CHECKS) await this.promised('everybody is served', user, check(world, user));
+    }
+  }
+
+  /** For what she may count on: a refusal breaks the promise. */
+  private async promised<T>(promise: string, user: User, work: Promise<T>): Promise<T> {
+    try {
+      return await this.world.until(work);
+    } catch (error) {
+      if (!isDomainError(error) && !(error instanceof Gone)) throw error;
+      throw new Broken(promise, `${user.name} is told: ${error.message}`, [this.homeOf(user)?.name ?? 'coordinator']);
+    }
+  }
+}
+
+/** From here on it is an upload like the others that she remembers. */
+async function use({ user, id, text }: SentFile): Promise<void> {
+  const [history, name] = [historyOf(user), text.trim()];
+  const { outputs } = await user.ask('uses a file that she has sent', async ({ uploads, jobs }, account) => {
+    const file = await uploads.claim(account, id);
+    const asItIs = {
+      extension: 'txt',
+      genomeBuild: '?',
+      toPosixLines: false,
+      spaceToTab: false,
+      autoDecompress: false,
+    };
+    const item = { ...asItIs, name, tags: [], source: { kind: 'file' as const, path: file.path } };
+    const submitted = await jobs.submitFetch(account, { history, tool: 'upload1', items: [item] });
+    file.accepted?.();
+    return submitted;
+  });
+  for (const dataset of Object.values(outputs)) user.memory.uploads.set(dataset, { history, name, text });
+}
+
+export function historyOf({ name, memory }: User): string {
+  const [history] = memory.histories.keys();
+  if (history === undefined) throw new Error(`${name} has no history`);
+  return history;
+}

@@ -1,0 +1,238 @@
+/** The situations in which faults were found, each as short as it can be. A script says what happens, and judges nothing. */
+import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
+import type { NodeMachine } from '../node-machine.js';
+import { historyOf, type Scene, type Script } from './scene.js';
+
+/** Three nodes, and anna at home on the first. */
+function withAnna(play: (scene: Scene, cast: Awaited<ReturnType<typeof castOf>>) => Promise<void>): Script {
+  return { nodes: 3, play: async (scene) => play(scene, await castOf(scene)) };
+}
+
+async function castOf(scene: Scene) {
+  const [home, second, third] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+  return { world: scene.world, anna: await scene.user('anna', home), home, second, third };
+}
+
+/** Starts the node as a supervisor does, again after each end. False when it has given up. */
+async function supervise(scene: Scene, node: NodeMachine): Promise<boolean> {
+  node.onEnd = () => node.kill();
+  for (let starts = 0; starts < 3; starts++) {
+    await scene.restart(node);
+    await scene.world.pass(20_000);
+    if (node.isRunning) return true;
+  }
+  return false;
+}
+
+export const SCRIPTS = {
+  'upload-two-crashes': withAnna(async (scene, { world, anna, home, second }) => {
+    home.runMs = 5000;
+    await scene.upload(anna);
+    await world.pass(2000);
+    // Others know of the job. Its outcome is on the home's disk alone, for longer than the next home waits.
+    const mend = scene.cutOff(home);
+    await world.pass(5000);
+    home.kill();
+    await scene.rehome(anna, second);
+    await scene.restart(second);
+    await world.pass(11 * 60_000);
+    mend();
+    await scene.restart(home);
+  }),
+
+  'lost-upload': withAnna(async (scene, { world, anna, home, second }) => {
+    const reconnect = scene.cutOff(home);
+    anna.staysAt = home;
+    await world.until(anna.newHistory());
+    anna.staysAt = undefined;
+    await scene.rehome(anna, second);
+    // On this disk, some upload is always being accepted until the merge is over. None ends before the restart.
+    second.diskMs = { min: 50, max: 50 };
+    second.runMs = 60_000;
+    // An upload that starts at once is not affected, so these take all slots.
+    for (let count = 0; count < 8; count++) await scene.upload(anna);
+    let isMerging = false;
+    second.parts.log.onApplied(({ own }) => {
+      isMerging ||= !own;
+    });
+    reconnect();
+    await scene.until('the merge begins', () => isMerging);
+    const uploads = Array.from({ length: 40 }, (_, index) =>
+      world.time.sleep(index * 25).then(() => anna.upload(historyOf(anna))),
+    );
+    await world.until(Promise.all(uploads));
+    second.runMs = 100;
+    await scene.restart(second);
+  }),
+
+  'replaced-result': {
+    ...withAnna(async (scene, { world, anna, home, second }) => {
+      const input = await scene.dataset(anna);
+      home.runMs = 10_000;
+      const { output } = await scene.run(anna, 'fragile', input);
+      await world.pass(5000);
+      const reconnect = scene.cutOff(home);
+      anna.staysAt = home;
+      await scene.keepResult(anna, output);
+      await scene.rehome(anna, second);
+      anna.staysAt = second;
+      if ((await scene.result(anna, output)).state !== 'error') throw new Error('the second run did not fail');
+      reconnect();
+      await world.pass(30_000);
+    }),
+    setups: {
+      Uppsala: { tools: [{ id: 'fragile' }] },
+      Freiburg: { tools: [{ id: 'fragile' }], failingTools: ['fragile'] },
+    },
+  },
+
+  'lost-writer': {
+    ...withAnna(async (scene, { world, anna, home, second }) => {
+      scene.cutOff(home, [second, world.coordinator]);
+      await scene.rehome(anna, second);
+      await world.pass(60_000);
+      anna.staysAt = home;
+      await scene.dataset(anna);
+      await scene.untilSafe(anna, home);
+      scene.lose(home);
+    }),
+    nodes: 4,
+  },
+
+  'safe-word': withAnna(async (scene, { world, anna, home }) => {
+    home.runMs = 100;
+    const run = async () => {
+      await world.pass(5000);
+      await world.until(anna.runTool(historyOf(anna)));
+      await world.pass(5000);
+    };
+    await scene.upload(anna);
+    await run();
+    // The second run makes bytes that have their copies already, and entries that have none.
+    const mend = scene.cutOff(home);
+    anna.staysAt = home;
+    await world.until(anna.runTool(historyOf(anna)));
+    world.time.after(2000, () => home.isRunning && mend());
+    await scene.untilSafe(anna, home);
+    scene.lose(home);
+    await world.pass(30_000);
+  }),
+
+  'tus-then-drain': withAnna(async (scene, { anna, home }) => {
+    await scene.send(anna);
+    await scene.drain(home);
+  }),
+
+  'drain-race': withAnna(async (scene, { world, home, second, third }) => {
+    const mend = scene.cutOff(world.coordinator, [second, third]);
+    await scene.restart(world.coordinator);
+    await scene.drain(home, () => world.pass(20_000).then(mend));
+  }),
+
+  'restored-node': withAnna(async (scene, { world, anna, home }) => {
+    const backup = home.backUp();
+    await scene.restart(home);
+    await scene.upload(anna);
+    await world.pass(20_000);
+    scene.putBack(home, backup);
+    await world.pass(20_000);
+    if (await supervise(scene, home)) return;
+    home.rejoin();
+    await scene.restart(home);
+  }),
+
+  'full-node-read': withAnna(async (scene, { world, anna, home }) => {
+    await scene.upload(anna);
+    await world.pass(5000);
+    home.isFull = true;
+    // The change is refused, and the disk is still full when she looks at what she has.
+    await world.until(Promise.allSettled([anna.newHistory()]));
+  }),
+
+  'full-node-upload': withAnna(async (scene, { world, anna, home }) => {
+    home.runMs = 2000;
+    await scene.upload(anna);
+    await world.pass(1000);
+    home.isFull = true;
+    await world.pass(10_000);
+    home.isFull = false;
+  }),
+
+  'write-in-hand-over': {
+    ...withAnna(async (scene, { world, anna, home }) => {
+      const write = await scene.program(anna);
+      await scene.drain(home, async () => {
+        for (const end = world.time.now + 5000; world.time.now < end; ) await write();
+      });
+    }),
+    hasWeb: true,
+  },
+
+  'stop-tail': withAnna(async (_scene, { world, anna, home }) => {
+    // The second change is answered while the first is still on its way to the log partners.
+    anna.staysAt = home;
+    await world.until(anna.newHistory());
+    await world.until(anna.newHistory());
+    await world.until(home.stop());
+    await world.pass(10_000);
+  }),
+
+  'restored-coordinator': withAnna(async (scene, { world, anna, second, third }) => {
+    const backup = world.coordinator.backUp();
+    await scene.user('bob', second);
+    await scene.rehome(anna, third);
+    await scene.upload(anna);
+    await world.pass(10_000);
+    scene.putBack(world.coordinator, backup);
+    await scene.restart(world.coordinator);
+    await world.pass(60_000);
+  }),
+
+  'restored-revocation': withAnna(async (scene, { world, third }) => {
+    const backup = world.coordinator.backUp();
+    third.kill();
+    await scene.revoke(third);
+    await world.pass(10_000);
+    scene.putBack(world.coordinator, backup);
+    await scene.restart(world.coordinator);
+    await world.pass(30_000);
+    await scene.restart(third);
+  }),
+
+  'folder-fsync': withAnna(async (scene, { world, anna, home }) => {
+    const mend = scene.cutOff(home);
+    anna.staysAt = home;
+    await scene.upload(anna);
+    // A small file comes back from the store, whatever became of its folder.
+    await scene.upload(anna, `${'x'.repeat(SMALL_BLOB_BYTES_MAX)}\n`);
+    await world.pass(2000);
+    home.cutPower();
+    mend();
+    await scene.restart(home);
+  }),
+
+  'outcome-twice': withAnna(async (scene, { world, anna, home, second }) => {
+    home.runMs = 5000;
+    await scene.upload(anna);
+    await world.pass(1000);
+    await scene.rehome(anna, second);
+    await world.pass(10_000);
+    // An executor that registers anew repeats what it has delivered.
+    await scene.restart(home);
+  }),
+
+  'late-account': withAnna(async (scene, { world, anna, home, second }) => {
+    await scene.user('bob', second);
+    await scene.upload(anna);
+    await world.pass(2000);
+    home.runMs = 30_000;
+    await world.until(anna.runTool(historyOf(anna)));
+    await world.pass(1000);
+    await scene.drain(home, async () => {
+      // The accounts have gone and the run is waited for, when a move takes effect that was decided before the drain.
+      await world.pass(10_000);
+      const { directory, homes } = world.coordinator.parts;
+      await world.until(directory.find('bob').then((bob) => bob && homes.move(bob, home.key.peerId, 'it was nearest')));
+    });
+  }),
+} satisfies Record<string, Script>;
