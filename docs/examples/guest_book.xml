@@ -1,5 +1,5 @@
 <tool id="interactive_guest_book" name="Guest book" version="1.0.0" tool_type="interactive" profile="24.2">
-    <description>keeps what you type into a page</description>
+    <description>saves lines entered on a web page</description>
     <requirements>
         <container type="docker">docker.io/library/busybox:1.36</container>
     </requirements>
@@ -17,7 +17,7 @@
         busybox cp '$page' site/cgi-bin/book &&
         busybox chmod +x site/cgi-bin/book &&
         : > site/lines &&
-        ## The server is ended by a signal when the user stops the tool, and the command goes on.
+        ## Stopping the tool terminates the server; the rest of the command then saves the output.
         { busybox httpd -f -p 8080 -h site || true; } &&
         busybox cp site/lines '$lines'
     ]]></command>
@@ -34,10 +34,10 @@ printf '</pre><form method="post" action="%s"><input name="line"> <button>Sign</
 #end raw]]></configfile>
     </configfiles>
     <inputs>
-        <param name="title" type="text" value="the lab" label="Whose guest book it is"/>
+        <param name="title" type="text" value="the lab" label="Guest book owner"/>
     </inputs>
     <outputs>
         <data name="lines" format="txt" label="Guest book of $title"/>
     </outputs>
-    <help>Open the tool under Interactive Tools, and sign. When you stop it there, the lines are in your history.</help>
+    <help>Open the tool under Interactive Tools and sign the guest book. Stop the tool to save the entries to your history.</help>
 </tool>
