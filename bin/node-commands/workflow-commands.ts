@@ -196,11 +196,11 @@ async function queryToolAvailability(
   folder: string,
   definition: WorkflowDefinition,
 ): Promise<WorkflowToolAvailability> {
-  const [{ listWorkflowToolRefs }, { TOOLS_PER_QUERY_MAX }] = await Promise.all([
+  const [{ listWorkflowToolVersions }, { TOOLS_PER_QUERY_MAX }] = await Promise.all([
     import('./workflow/needs.js'),
     import('../../node/commands/workflows.js'),
   ]);
-  const tools = listWorkflowToolRefs(definition);
+  const tools = listWorkflowToolVersions(definition);
   const all: Required<WorkflowToolAvailability> = { missing: [], changes: [], missingPrograms: [] };
   // Send at least one request, even without tools, to fail early if the node is not running.
   for (let at = 0; at === 0 || at < tools.length; at += TOOLS_PER_QUERY_MAX) {

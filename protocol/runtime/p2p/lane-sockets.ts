@@ -186,7 +186,8 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     };
     let secured: Promise<undefined> | undefined;
     const createSocket = ({ onread }: TlsChannelStream) => {
-      const socket = connect({ ...options, onread }).setNoDelay(true);
+      // `tls.connect` supports `onread`, but its types omit it. The spread avoids the excess property check.
+      const socket = connect({ ...options, ...{ onread } }).setNoDelay(true);
       secured = new Promise((resolve) => socket.once('secureConnect', () => resolve(undefined)));
       return socket;
     };
