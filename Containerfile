@@ -1,6 +1,5 @@
-# An image with both programs; it runs a node unless it is told otherwise. See docs/INSTALL.md.
-# It is the Debian package on a small Debian, so that there is one way to put the parts together.
-# The package's dependencies bring bubblewrap for jobs and Mercurial for Tool Sheds.
+# An image with both programs, which runs a node by default. See docs/start/install.md. It installs the Debian package,
+# so both have the same layout. The package's dependencies include bubblewrap for jobs and Mercurial for Tool Sheds.
 ARG BUILDER=node:22-bookworm
 ARG BASE=debian:bookworm-slim
 
@@ -23,6 +22,6 @@ ENV GALAXY_NODE_DATA_FOLDER=/var/lib/galaxy-node \
 USER galaxy-node
 VOLUME /var/lib/galaxy-node
 EXPOSE 8080
-# Tools leave processes behind, and somebody has to wait for them.
+# An init process reaps the orphaned processes that tools leave behind.
 ENTRYPOINT ["tini", "--"]
 CMD ["galaxy-node", "start", "--init"]

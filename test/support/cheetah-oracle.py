@@ -1,4 +1,4 @@
-"""Renders templates with Cheetah itself: one JSON object a line in, one a line out. A test's tool, never run by a node."""
+"""Renders templates with the real Cheetah, for tests only. Reads and writes one JSON object per line."""
 
 import json
 import sys

@@ -1,4 +1,4 @@
-# Panel sections in order, with the ids and names that Galaxy users know. Hidden tools are named so that they have a home.
+# Tool panel sections in order, with Galaxy's ids and names. Hidden tools are listed so that they also have a section.
 - id: getext
   name: Get Data
   tools: [upload1, __DATA_FETCH__, ucsc_table_direct1]

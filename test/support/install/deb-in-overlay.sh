@@ -1,5 +1,5 @@
 #!/bin/sh
-# The life of the Debian package, in an overlay of this machine that is thrown away. Run by whole.ts, in namespaces of its own:
+# Tests the Debian package's life cycle in a disposable overlay of the host. Run it in separate namespaces:
 #   deb-in-overlay.sh EMPTY-FOLDER PACKAGE NEWER-PACKAGE
 set -eu
 if [ "$1" != inside ]; then
@@ -18,7 +18,7 @@ if [ "$1" != inside ]; then
   exec chroot "$root" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh -x /run/check.sh inside
 fi
 
-# No systemd runs here. What it is told is noted, and each unit counts as running.
+# systemd is not running. A stub records the calls and reports every unit as active.
 mkdir -p /run/systemd/system
 printf '#!/bin/sh\necho "$*" >> /run/told\n[ "$1" != --version ] || echo "systemd 257"\n' > /usr/local/bin/systemctl
 chmod +x /usr/local/bin/systemctl

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Stands in for systemctl on a TestMachine. It runs the real units' commands as their users, and logs its calls in /run/systemctl.log.
+# Replaces systemctl on a TestMachine. It runs the real units' commands as their users, and logs its calls in /run/systemctl.log.
 echo "$*" >> /run/systemctl.log
 unit=${*: -1}
 name=${unit%.service}

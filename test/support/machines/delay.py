@@ -1,6 +1,6 @@
 """Delays every frame between two new TAP devices: delay.py DEVICE DEVICE MILLISECONDS.
 
-Many kernels lack netem, and Node.js cannot create a TAP device. The line loses nothing and limits no rate.
+Many kernels lack netem, and Node.js cannot create a TAP device. The link has no packet loss or rate limit.
 """
 import collections
 import fcntl
@@ -19,7 +19,7 @@ FRAME_BYTES_MAX = 70_000
 def open_tap(name):
     tap = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(tap, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TAP | IFF_NO_PI | IFF_VNET_HDR))
-    # With segmentation offload a frame carries up to 64 KiB, so the line needs little processor time.
+    # With segmentation offload a frame carries up to 64 KiB, so forwarding needs little CPU time.
     fcntl.ioctl(tap, TUNSETOFFLOAD, TUN_F_CSUM | TUN_F_TSO4)
     return tap
 

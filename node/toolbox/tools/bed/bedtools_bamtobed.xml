@@ -115,8 +115,8 @@ $cigar
   <help format="markdown"><![CDATA[
 **What it does**
 
-Makes intervals of alignments: for each alignment its chromosome, start, end, the name of the read, a score and the
-strand. Reads that are not mapped are left out. For BEDPE the alignments are sorted by name first where they are not.
+Converts alignments to intervals with chromosome, start, end, read name, score and strand. Unmapped reads are omitted.
+For BEDPE, the alignments are first sorted by name if necessary.
   ]]></help>
   <expand macro="bedtools_citations"/>
 </tool>

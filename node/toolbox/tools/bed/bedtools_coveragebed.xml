@@ -22,7 +22,7 @@ $sorted $header > '$output'
   <inputs>
     <param name="inputA" argument="-a" type="data" format="@INTERVALS@" label="File A (on which coverage is calculated)"/>
     <param name="inputB" argument="-b" type="data" format="bam,@INTERVALS@" multiple="true" min="1" label="File(s) B (for which coverage is calculated)"/>
-    <param name="report" type="select" label="What is written after each entry of A">
+    <param name="report" type="select" label="Values to report after each entry of A">
       <option value="" selected="true">Overlaps, bases covered, length, fraction covered</option>
       <option value="-hist">A histogram of depths (-hist)</option>
       <option value="-d">The depth at each position (-d)</option>
@@ -83,7 +83,7 @@ $sorted $header > '$output'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Says for each interval of A how often, and how much of it, the entries of B cover it. By default four columns are added:
+Reports the depth and breadth of coverage of each interval in A by the entries of B. By default four columns are added:
 the number of entries of B that overlap, the number of bases that are covered, the length, and the fraction that is
 covered.
   ]]></help>

@@ -55,7 +55,7 @@ $end > '$output'
       <when value="bam">
         <param name="input" argument="-ibam" type="data" format="bam" label="BAM file" help="Sorted by position."/>
         <param argument="-pc" type="boolean" truevalue="-pc" falsevalue="" label="Coverage of fragments, from the first read of a pair to the second"/>
-        <param argument="-fs" type="integer" optional="true" min="1" label="Take fragments of this size instead of reads"/>
+        <param argument="-fs" type="integer" optional="true" min="1" label="Use fragments of this size instead of reads"/>
         <param argument="-du" type="boolean" truevalue="-du" falsevalue="" label="Change the strand of second reads" help="So that both reads of a pair are on one strand."/>
       </when>
     </conditional>
@@ -86,7 +86,7 @@ $end > '$output'
       <option value="+">positive strand only</option>
       <option value="-">negative strand only</option>
     </param>
-    <param name="end" type="select" label="Positions that count">
+    <param name="end" type="select" label="Positions to count">
       <option value="" selected="true">The whole interval</option>
       <option value="-5">The 5' end only (-5)</option>
       <option value="-3">The 3' end only (-3)</option>

@@ -75,7 +75,7 @@ bedtools getfasta -fi reference.fa -bed '$input' $name $tab $strand $split $full
   <help format="markdown"><![CDATA[
 **What it does**
 
-Extracts the sequences of intervals from a genome. Intervals whose chromosome is not in the genome are left out, with a
+Extracts the sequences of intervals from a genome. Intervals whose chromosome is not in the genome are omitted, with a
 warning in the job's log.
   ]]></help>
   <expand macro="bedtools_citations"/>

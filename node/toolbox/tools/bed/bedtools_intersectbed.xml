@@ -47,12 +47,12 @@ $report $split $sorted $bed $header > '$output'
       </when>
       <when value="reduce">
         <param name="inputB" argument="-b" type="data" format="bam,@INTERVALS@" multiple="true" min="1" label="File(s) B to intersect with A"/>
-        <param name="names" argument="-names" type="boolean" truevalue="true" falsevalue="false" label="Say by name from which file of B an entry is" help="Where entries of B are written."/>
+        <param name="names" argument="-names" type="boolean" truevalue="true" falsevalue="false" label="Report the name of the B file for each entry" help="Applies when the output includes entries of B."/>
         <param argument="-sortout" type="boolean" truevalue="-sortout" falsevalue="" label="Sort the entries of B for each entry of A"/>
       </when>
     </conditional>
     <expand macro="strand"/>
-    <param name="overlap_mode" type="select" multiple="true" optional="true" display="checkboxes" label="What should be written to the output file?" help="Nothing chosen: the parts of A that overlap.">
+    <param name="overlap_mode" type="select" multiple="true" optional="true" display="checkboxes" label="What should be written to the output file?" help="By default, the overlapping parts of A are written.">
       <option value="-wa">The original entry in A for each overlap (-wa)</option>
       <option value="-wb">The original entry in B for each overlap (-wb)</option>
       <option value="-wo">The entries of A and B, and the number of bases of their overlap (-wo)</option>
@@ -143,13 +143,14 @@ $report $split $sorted $bed $header > '$output'
 **What it does**
 
 Finds where intervals of A and B overlap, and writes the overlaps, the entries that overlap, those that do not, or how
-many overlaps there are. A and B may be BAM, BED, bedGraph, GFF or VCF. BAM stays BAM unless BED is asked for.
+many overlaps there are. A and B may be BAM, BED, bedGraph, GFF or VCF. BAM input gives BAM output unless you select
+BED.
 
-- Nothing chosen under *what should be written*: the parts of A that overlap.
-- **-wa**: the whole entries of A. **-wa -wb**: the entries of A and B side by side. **-loj**: the same, with entries of A
-  without a partner.
-- Fractions ask for more than one base of overlap.
-- For large files, sort both and say so: then they need not be kept in memory.
+- Default: the parts of A that overlap.
+- **-wa**: the whole entries of A. **-wa -wb**: the entries of A and B side by side. **-loj**: the same, with entries of
+  A without an overlap.
+- Set a minimum fraction to require more than one base of overlap.
+- For large files, sort both and select the option for sorted input, which saves memory.
   ]]></help>
   <expand macro="bedtools_citations"/>
 </tool>

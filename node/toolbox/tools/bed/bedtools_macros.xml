@@ -8,10 +8,10 @@
     </param>
   </xml>
   <xml name="fractions">
-    <section name="fractions" title="How much must overlap">
+    <section name="fractions" title="Required overlap">
       <param name="f" argument="-f" type="float" optional="true" min="0" max="1" label="Minimum overlap as a fraction of A" help="Empty: one base."/>
       <param name="F" argument="-F" type="float" optional="true" min="0" max="1" label="Minimum overlap as a fraction of B" help="Empty: one base."/>
-      <param name="r" argument="-r" type="boolean" truevalue="-r" falsevalue="" label="The fraction of A must hold for B too (reciprocal)"/>
+      <param name="r" argument="-r" type="boolean" truevalue="-r" falsevalue="" label="Require the same fraction of B (reciprocal overlap)"/>
       <param name="e" argument="-e" type="boolean" truevalue="-e" falsevalue="" label="One of the two fractions is enough"/>
     </section>
   </xml>
@@ -27,7 +27,7 @@ ${fractions.r} ${fractions.e}
   <xml name="split">
     <param argument="-split" type="boolean" truevalue="-split" falsevalue="" label="Treat spliced BAM or BED12 entries as distinct intervals"/>
   </xml>
-  <!-- Lengths of chromosomes: genome.txt. -->
+  <!-- Writes the chromosome lengths to genome.txt. -->
   <xml name="genome">
     <conditional name="genome">
       <param name="genome_select" type="select" label="Lengths of the chromosomes">
@@ -63,7 +63,7 @@ ln -s '$genome.file' genome.txt &&
       <option value="ed">Edit distance (the tag NM)</option>
       <option value="tag">Another tag that holds a number</option>
     </param>
-    <param name="tag" argument="-tag" type="text" value="AS" label="This tag" help="Where another tag is the score.">
+    <param name="tag" argument="-tag" type="text" value="AS" label="This tag" help="Applies when another tag is used as the score.">
       <sanitizer invalid_char="">
         <valid initial="string.letters,string.digits"/>
         <mapping initial="none"/>

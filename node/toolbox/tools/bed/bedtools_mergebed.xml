@@ -40,7 +40,7 @@ $header > '$output'
       <option value="+">Merge intervals of the forward strand only (-S +)</option>
       <option value="-">Merge intervals of the reverse strand only (-S -)</option>
     </param>
-    <param name="distance" argument="-d" type="integer" value="0" label="Maximum distance between features allowed for features to be merged" help="0: those that overlap or touch. A negative number asks for that many bases of overlap."/>
+    <param name="distance" argument="-d" type="integer" value="0" label="Maximum distance between features allowed for features to be merged" help="0 merges features that overlap or touch. A negative number requires that number of overlapping bases."/>
     <repeat name="c_and_o_argument_repeat" title="Applying operations to columns from merged intervals">
       <param name="col" argument="-c" type="data_column" data_ref="input" accept_default="true" label="Specify the column(s) that should be summarized"/>
       <param name="operation" argument="-o" type="select" label="Specify the operation">
@@ -121,8 +121,8 @@ $header > '$output'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Joins intervals that overlap or lie near each other into one. Columns of the joined intervals can be summarized, for
-instance the names as a list and the scores as a mean; each summary becomes a column of the output.
+Merges overlapping or nearby intervals. Columns of the merged intervals can be summarized, for instance the names as a
+list and the scores as a mean; each summary becomes a column of the output.
   ]]></help>
   <expand macro="bedtools_citations"/>
 </tool>

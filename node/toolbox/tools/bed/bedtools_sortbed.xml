@@ -86,8 +86,8 @@ $header > '$output'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Sorts intervals by chromosome and start, or by size or score. Chromosomes are in alphabetical order unless a genome says
-another.
+Sorts intervals by chromosome and start, or by size or score. Chromosomes are in alphabetical order unless a genome file
+specifies the order.
   ]]></help>
   <expand macro="bedtools_citations"/>
 </tool>

@@ -11,8 +11,9 @@
     <collection name="output" type="list" label="${input.name} (re-organized)"/>
   </outputs>
   <help><![CDATA[
-Takes the names and tags of a collection as a table, applies rules to it, and makes a new collection of what comes out: nested otherwise, filtered, sorted, renamed or tagged.
+Applies rules to a table of a collection's identifiers and tags, to create a restructured, filtered, sorted, renamed or
+tagged collection.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -7,11 +7,11 @@
       </edam_operations>
       <inputs>
         <repeat name="datasets" title="Dataset">
-          <param name="input" type="data" optional="true" label="Dataset" help="With lists of the same length one list is made for each of their places."/>
+          <param name="input" type="data" optional="true" label="Dataset" help="If the inputs are lists of equal length, one list is created for each position."/>
           <conditional name="id_cond">
-            <param name="id_select" type="select" label="Call it">
+            <param name="id_select" type="select" label="Label the element">
               <option value="idx" selected="true">by its number</option>
-              <option value="identifier">as it is called now</option>
+              <option value="identifier">by its current name</option>
               <option value="manual">otherwise</option>
             </param>
             <when value="idx"/>
@@ -26,9 +26,9 @@
         <collection name="output" type="list" label="${on_string} (as list)"/>
       </outputs>
       <help><![CDATA[
-Makes a list of single datasets.
+Creates a list from individual datasets.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>

@@ -10,8 +10,8 @@
     <collection name="output" type_source="input" label="${on_string} (converted)"/>
   </outputs>
   <help><![CDATA[
-Makes a list of the elements of a sample sheet, without its columns.
+Creates a list of the elements of a sample sheet, without its columns.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -17,8 +17,9 @@
     <collection name="output_b" type="list" label="${on_string} (B files)"/>
   </outputs>
   <help><![CDATA[
-Makes two lists of the same length in which every element of A meets every element of B, at the same place. A tool that is run over both compares each with each.
+Creates two lists of equal length that together contain every combination of an element of A and an element of B. Run a
+tool over both for an all-against-all comparison.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

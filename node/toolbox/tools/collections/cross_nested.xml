@@ -12,8 +12,9 @@
     <collection name="output_b" type="list:list" label="${on_string} (B files)"/>
   </outputs>
   <help><![CDATA[
-As "Flat cross product", with a list for each element of A in which all elements of B stand.
+Like "Flat cross product", but the outputs are nested: each element of A has an inner list with one entry per element of
+B.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

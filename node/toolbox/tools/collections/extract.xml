@@ -8,17 +8,17 @@
       <inputs>
         <param name="input" type="data_collection" collection_type="list,paired,paired_or_unpaired" label="Collection"/>
         <conditional name="which">
-          <param name="which_dataset" type="select" label="Which one">
+          <param name="which_dataset" type="select" label="Element to extract">
             <option value="first" selected="true">the first</option>
             <option value="by_identifier">by its name</option>
-            <option value="by_index">by its place</option>
+            <option value="by_index">by its position</option>
           </param>
           <when value="first"/>
           <when value="by_identifier">
             <param name="identifier" type="text" label="Name of the element"/>
           </when>
           <when value="by_index">
-            <param name="index" type="integer" value="0" label="Place" help="The first is 0."/>
+            <param name="index" type="integer" value="0" label="Place" help="The first element has index 0."/>
           </when>
         </conditional>
       </inputs>
@@ -26,9 +26,9 @@
         <data name="output" label="${on_string} (extracted element)"/>
       </outputs>
       <help><![CDATA[
-Makes a dataset of the history of one element.
+Extracts one element of a collection as a dataset in the history.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>

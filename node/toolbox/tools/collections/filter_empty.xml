@@ -13,13 +13,13 @@
         <collection name="output" type_source="input" label="${on_string} (filtered empty datasets)"/>
       </outputs>
       <help><![CDATA[
-Leaves out what holds nothing, so that tools which need content can go on with the rest. A pair is left out when one of its files is empty.
+Removes empty datasets from a collection. A pair is removed if either of its datasets is empty.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>
   <expand macro="definition">
-    <param name="replacement" type="data" optional="true" label="Replacement" help="Takes the place of each element that would be removed. Only for plain lists."/>
+    <param name="replacement" type="data" optional="true" label="Replacement" help="Replaces each element that would be removed. Only for flat lists."/>
   </expand>
 </tool>

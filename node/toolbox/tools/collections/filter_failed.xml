@@ -13,13 +13,14 @@
         <collection name="output" type_source="input" label="${on_string} (filtered failed datasets)"/>
       </outputs>
       <help><![CDATA[
-Leaves out what ended with an error, so that an analysis of many samples can go on with the others. A pair is left out when one of its files failed.
+Removes failed datasets from a collection, so that the analysis can continue with the other samples. A pair is removed
+if either of its datasets failed.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>
   <expand macro="definition">
-    <param name="replacement" type="data" optional="true" label="Replacement" help="Takes the place of each element that would be removed. Only for plain lists."/>
+    <param name="replacement" type="data" optional="true" label="Replacement" help="Replaces each element that would be removed. Only for flat lists."/>
   </expand>
 </tool>

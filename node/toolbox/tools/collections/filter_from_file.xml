@@ -9,14 +9,14 @@
         <param name="input" type="data_collection" label="Collection"/>
         <conditional name="how">
           <param name="how_filter" type="select" label="Leave out">
-            <option value="remove_if_absent" selected="true">what the file does not name</option>
-            <option value="remove_if_present">what the file names</option>
+            <option value="remove_if_absent" selected="true">elements absent from the file</option>
+            <option value="remove_if_present">elements listed in the file</option>
           </param>
           <when value="remove_if_absent">
-            <param name="filter_source" type="data" format="txt" label="File with a name to a line"/>
+            <param name="filter_source" type="data" format="txt" label="File with one identifier per line"/>
           </when>
           <when value="remove_if_present">
-            <param name="filter_source" type="data" format="txt" label="File with a name to a line"/>
+            <param name="filter_source" type="data" format="txt" label="File with one identifier per line"/>
           </when>
         </conditional>
       </inputs>
@@ -25,9 +25,9 @@
         <collection name="output_discarded" type_source="input" label="${on_string} (discarded)"/>
       </outputs>
       <help><![CDATA[
-Makes two collections: one of what stays and one of what is left out.
+Splits a collection in two: the elements that pass the filter, and the discarded elements.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>

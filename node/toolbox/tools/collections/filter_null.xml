@@ -7,15 +7,15 @@
       </edam_operations>
       <inputs>
         <param name="input" type="data_collection" collection_type="list,list:paired" label="Collection"/>
-        <param name="replacement" type="data" optional="true" label="Put this in their place" help="Without it they are left out."/>
+        <param name="replacement" type="data" optional="true" label="Replacement dataset" help="Without a replacement, null elements are removed."/>
       </inputs>
       <outputs>
         <collection name="output" type_source="input" label="${on_string} (without null datasets)"/>
       </outputs>
       <help><![CDATA[
-Leaves out what a step that was not run left in the place of its output.
+Removes null elements, which are the outputs of skipped workflow steps.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>

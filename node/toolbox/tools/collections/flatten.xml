@@ -15,8 +15,9 @@
     <collection name="output" type="list" label="${on_string} (flattened)"/>
   </outputs>
   <help><![CDATA[
-Makes one list of all datasets of a nested collection. An element is called by all names that led to it: `sample1_forward`.
+Converts a nested collection to a flat list. Each new identifier joins the identifiers of all levels, such as
+`sample1_forward`.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -6,17 +6,19 @@
         <edam_operation>operation_0335</edam_operation>
       </edam_operations>
       <inputs>
-        <param name="input1" type="data_collection" collection_type="list,list:paired" label="Collection whose order counts"/>
-        <param name="input2" type="data_collection" collection_type="list,list:paired" optional="@OPTIONAL@" label="Collection to bring into that order"/>
+        <param name="input1" type="data_collection" collection_type="list,list:paired" label="Collection that defines the order"/>
+        <param name="input2" type="data_collection" collection_type="list,list:paired" optional="@OPTIONAL@" label="Collection to reorder"/>
       </inputs>
       <outputs>
         <collection name="output1" type_source="input1" label="${input1.name} (harmonized with ${input2.name})"/>
         <collection name="output2" type_source="input2" label="${input2.name} (harmonized with ${input1.name})"/>
       </outputs>
       <help><![CDATA[
-Keeps of two collections the elements that both have, in the order of the first, so that a tool can go along both. Since version 1.1.0 the second collection is optional: without it, the second output has a null in place of each dataset of the first.
+Keeps the elements that occur in both collections, in the order of the first, so that a tool can be mapped over both.
+Since version 1.1.0 the second collection is optional: without it, the second output has a null in place of each dataset
+of the first.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>

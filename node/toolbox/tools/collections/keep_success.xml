@@ -13,13 +13,13 @@
         <collection name="output" type_source="input" label="${on_string} (only successful datasets)"/>
       </outputs>
       <help><![CDATA[
-As "Filter failed datasets", and does not wait for what is paused either: that is left out too.
+Like "Filter failed datasets", but also removes paused datasets instead of waiting for them.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>
   <expand macro="definition">
-    <param name="replacement" type="data" optional="true" label="Replacement" help="Takes the place of each element that would be removed. Only for plain lists."/>
+    <param name="replacement" type="data" optional="true" label="Replacement" help="Replaces each element that would be removed. Only for flat lists."/>
   </expand>
 </tool>

@@ -9,13 +9,13 @@
     </repeat>
     <section name="advanced" title="Elements with the same name">
       <conditional name="conflict">
-        <param name="duplicate_options" type="select" label="When two elements have one name">
+        <param name="duplicate_options" type="select" label="When two elements have the same name">
           <option value="suffix_conflict">add a suffix to each of them</option>
           <option value="suffix_conflict_rest">add a suffix to all but the first</option>
           <option value="suffix_every">add a suffix to every element of all collections</option>
           <option value="keep_first" selected="true">keep the first</option>
           <option value="keep_last">keep the last</option>
-          <option value="fail">make nothing</option>
+          <option value="fail">fail</option>
         </param>
         <when value="suffix_conflict">
           <param name="suffix_pattern" type="text" value="_#" label="Suffix" help="# stands for the number of the collection."/>
@@ -36,8 +36,8 @@
     <collection name="output" type_source="inputs_0|input" label="${on_string} (merged)"/>
   </outputs>
   <help><![CDATA[
-Puts the elements of several collections of one type into one, in the order of the collections.
+Merges collections of the same type into one, in the order given.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -12,6 +12,6 @@
   <help><![CDATA[
 Puts each element into a list of its own, with the same identifier. A tool that takes a whole list then runs once for each element.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -10,11 +10,11 @@
         <conditional name="how">
           <param name="how_select" type="select" label="New names">
             <option value="txt" selected="true">are the lines of a file, in the order of the elements</option>
-            <option value="tabular">stand in the second column, after the old ones</option>
-            <option value="tabular_extended">stand in a column that I choose</option>
+            <option value="tabular">are in the second column, after the old names</option>
+            <option value="tabular_extended">are in a column that I choose</option>
           </param>
           <when value="txt">
-            <param name="labels" type="data" format="txt" label="File with a name to a line"/>
+            <param name="labels" type="data" format="txt" label="File with one identifier per line"/>
             <param name="strict" type="boolean" truevalue="true" falsevalue="false" label="The file must name every element once"/>
           </when>
           <when value="tabular">
@@ -33,9 +33,9 @@
         <collection name="output" type_source="input" label="${on_string} (relabelled)"/>
       </outputs>
       <help><![CDATA[
-Gives the elements other names. A name has letters, digits, blanks and `- _ . ,`; two elements cannot have the same.
+Renames the elements of a collection. Names must be unique, and may contain letters, digits, spaces and `- _ . ,`.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
       ]]></help>
     </xml>
   </macros>

@@ -9,12 +9,12 @@
       <param name="sort_type" type="select" label="Sort">
         <option value="alpha" selected="true">alphabetically</option>
         <option value="numeric">by the numbers in the names</option>
-        <option value="file">as a file says</option>
+        <option value="file">in the order given in a file</option>
       </param>
       <when value="alpha"/>
       <when value="numeric"/>
       <when value="file">
-        <param name="sort_file" type="data" format="txt" label="File with the names in order" help="One to a line, each exactly once."/>
+        <param name="sort_file" type="data" format="txt" label="File with the names in order" help="List each name exactly once, one per line."/>
       </when>
     </conditional>
   </inputs>
@@ -22,8 +22,8 @@
     <collection name="output" type_source="input" label="${on_string} (sorted)"/>
   </outputs>
   <help><![CDATA[
-Puts the elements into another order.
+Sorts the elements of a collection.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -11,8 +11,8 @@
     <collection name="output_paired" type="list:paired" label="${on_string} (paired)"/>
   </outputs>
   <help><![CDATA[
-Makes of a collection of pairs and single files one of the pairs and one of the single files.
+Splits a mixed collection into one of paired datasets and one of unpaired datasets.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

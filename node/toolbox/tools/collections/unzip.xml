@@ -11,8 +11,8 @@
     <data name="reverse" label="${on_string} (reverse)"/>
   </outputs>
   <help><![CDATA[
-Takes pairs apart. Of a list of pairs it makes two lists, one with all forward files and one with all reverse files.
+Splits pairs into forward and reverse datasets. A list of pairs gives two lists.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -5,14 +5,14 @@
   </edam_operations>
   <inputs>
     <param name="input_forward" type="data" label="Forward files" help="A dataset, or a list of them."/>
-    <param name="input_reverse" type="data" label="Reverse files" help="As many, in the same order."/>
+    <param name="input_reverse" type="data" label="Reverse files" help="The same number of datasets, in the same order."/>
   </inputs>
   <outputs>
     <collection name="output" type="paired" label="${on_string} (zipped)"/>
   </outputs>
   <help><![CDATA[
-Makes pairs of two lists: the first of one goes with the first of the other. With two single datasets it makes one pair.
+Pairs the elements of two lists by position. Two single datasets give one pair.
 
-The new collection shares the bytes of the old one: it takes no more of your quota.
+The new collection shares its content with the original and uses no additional quota.
   ]]></help>
 </tool>

@@ -7,7 +7,7 @@
     <requirement type="package" version="1.0.8">bzip2</requirement>
   </requirements>
   <version_command>bzip2 --help 2>&amp;1 | head -n 1</version_command>
-  <!-- Bytes that are not compressed, whatever their datatype says, are what was wanted already. -->
+  <!-- Content that is already uncompressed is passed through, regardless of its datatype. -->
   <command detect_errors="exit_code"><![CDATA[
 #set $name = str($input1.ext)
 #if $name.endswith('.bz2')
@@ -31,7 +31,7 @@ echo 'The file was not compressed; it is taken as it is.' && cat '$input1' > '$o
   <help format="markdown"><![CDATA[
 **What it does**
 
-Unpacks a file that bzip2 compressed. Its datatype is the compressed one's without `.bz2`.
+Decompresses a file that bzip2 compressed. Its datatype is the compressed one's without `.bz2`.
   ]]></help>
   <citations>
     <citation type="bibtex">@misc{bzip2, title = {bzip2}, author = {Julian Seward}, url = {https://sourceware.org/bzip2/}}</citation>

@@ -1,6 +1,5 @@
-# Comma-separated values → columns separated by tabs. A field may be quoted, and then holds commas, doubled quotes and line
-# ends; what would break the table (tabs and line ends in a field) becomes a blank. Where the first line has semicolons
-# and no comma, these separate.
+# Converts CSV to tab-separated columns. Quoted fields may contain commas, doubled quotes and line breaks. Tabs and line
+# breaks in a field become spaces. If the first line has semicolons and no comma, the separator is a semicolon.
 BEGIN { quote = "\""; comma = ","; begins = 1 }
 NR == 1 {
   sub(/^\357\273\277/, "")
@@ -15,7 +14,7 @@ NR == 1 {
 }
 {
   text = $0
-  # A quoted field goes on from the line before.
+  # A quoted field continues from the previous line.
   if (open) line = line " "
   while (text != "") {
     if (open) {

@@ -37,8 +37,8 @@ LC_ALL=C awk -f '$__tool_directory__/csv_to_tabular.awk' '$csv' > '$tabular'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes comma-separated values as columns separated by tabs, without the quotes around fields. Tabs and line ends within a
-field become blanks.
+Writes comma-separated values as columns separated by tabs, without the quotes around fields. Tabs and line breaks
+within a field become spaces.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -35,7 +35,7 @@ END { if (inside) printf "\n" }
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes each sequence as one line: its title without `>`, a tab, its letters. Tabs in titles become blanks.
+Writes each sequence as one line: its title without `>`, a tab, and the sequence. Tabs in titles become spaces.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -3,7 +3,7 @@
   <edam_operations>
     <edam_operation>operation_0335</edam_operation>
   </edam_operations>
-  <!-- Bytes that are not compressed, whatever their datatype says, are what was wanted already. -->
+  <!-- Content that is already uncompressed is passed through, regardless of its datatype. -->
   <command detect_errors="exit_code"><![CDATA[
 #set $name = str($input1.ext)
 #if $name.endswith('_tabix.gz')
@@ -37,7 +37,7 @@ echo 'The file was not compressed; it is taken as it is.' && cat '$input1' > '$o
   <help format="markdown"><![CDATA[
 **What it does**
 
-Unpacks a file that gzip or bgzip compressed. Its datatype is the compressed one's without `.gz`.
+Decompresses a file that gzip or bgzip compressed. Its datatype is the compressed one's without `.gz`.
   ]]></help>
   <citations>
     <citation type="bibtex">@misc{gzip, title = {GNU Gzip}, author = {{Free Software Foundation}}, url = {https://www.gnu.org/software/gzip/}}</citation>

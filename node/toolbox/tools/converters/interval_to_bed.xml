@@ -31,7 +31,7 @@ $__table_program__ interval-to-bed '$input1' '$output1' '$input1.ext' bed @INTER
 **What it does**
 
 Writes genomic intervals as BED: chromosome, start, end, name, score and strand, from the columns that the dataset's
-attributes name. Lines whose start or end is no number, such as a line of headings, are left out.
+attributes name. Lines whose start or end is not a number, such as a header line, are omitted.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

@@ -37,7 +37,7 @@ $__table_program__ bgzip records '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Sorts the records by position and compresses them in blocks. Comments and track lines are left out.
+Sorts the records by position and compresses them in blocks. Comments and track lines are omitted.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -39,8 +39,8 @@ BEGIN { FS = "\t"; OFS = ","; ORS = "\r\n" }
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes columns separated by tabs as comma-separated values. Fields with commas or quotes are quoted.
-Lines end with CR LF. Empty cells at the end of a line are left out.
+Writes columns separated by tabs as comma-separated values. Fields with commas or quotes are quoted. Lines end with CR
+LF. Empty cells at the end of a line are omitted.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -42,7 +42,7 @@ mv sorted.bam '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes alignments as BAM, sorted by position. An index is made with it.
+Writes alignments as BAM, sorted by position. An index is created too.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

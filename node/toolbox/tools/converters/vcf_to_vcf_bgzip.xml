@@ -3,7 +3,7 @@
   <macros>
     <import>../shared/macros.xml</import>
   </macros>
-  <!-- The index is made with bcftools. -->
+  <!-- The index is created with bcftools. -->
   <expand macro="bcftools_facts">
     <edam_operations>
       <edam_operation>operation_0335</edam_operation>
@@ -27,7 +27,7 @@ $__table_program__ bgzip '$input1' '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Compresses variant calls in blocks. An index is made with it.
+Compresses variant calls in blocks. An index is created too.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

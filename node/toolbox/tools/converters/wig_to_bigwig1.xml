@@ -30,7 +30,7 @@ $settings.blockSize $settings.itemsPerSlot $settings.unc
       <when value="full">
         <param name="blockSize" type="integer" value="256" min="2" max="65535" label="Entries in each node of the index"/>
         <param name="itemsPerSlot" type="integer" value="1024" min="1" max="65535" label="Items in each block of data"/>
-        <param name="clip" type="boolean" truevalue="-clip" falsevalue="" checked="true" label="Clip chromosome positions" help="Items that end beyond their chromosome are left out. Without this, they fail the job."/>
+        <param name="clip" type="boolean" truevalue="-clip" falsevalue="" checked="true" label="Clip chromosome positions" help="Items that end beyond their chromosome are omitted. Without this, they fail the job."/>
         <param name="unc" type="boolean" truevalue="-unc" falsevalue="" label="Do not use compression"/>
       </when>
     </conditional>

@@ -27,7 +27,7 @@
       <option value="float">Float</option>
       <option value="boolean">Boolean</option>
     </param>
-    <param name="remove_newlines" type="boolean" checked="true" label="Remove white space around a text"/>
+    <param name="remove_newlines" type="boolean" checked="true" label="Remove leading and trailing whitespace"/>
   </inputs>
   <outputs>
     <output type="text" name="text_param" from="value"><filter>param_type == 'text'</filter></output>

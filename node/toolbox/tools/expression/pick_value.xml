@@ -95,8 +95,8 @@
     </test>
   </tests>
   <help format="markdown"><![CDATA[
-Joins the branches of a workflow. The outputs of a skipped step and optional inputs that were left out are null; this tool passes on
-the first candidate that is not.
+Joins the branches of a workflow. The outputs of a skipped step and omitted optional inputs are null; this tool returns
+the first value that is not null.
   ]]></help>
   <expand macro="cite_galaxy"/>
 </tool>

@@ -10,13 +10,13 @@
         </param>
         <when value="no"/>
         <when value="yes">
-          <param argument="--include_unmerged" type="boolean" truevalue="--include_unmerged" falsevalue="" label="Write what could not be merged to the merged reads too"/>
+          <param argument="--include_unmerged" type="boolean" truevalue="--include_unmerged" falsevalue="" label="Include unmerged reads in the merged output"/>
         </when>
       </conditional>
       <param argument="--correction" type="boolean" truevalue="--correction" falsevalue="" label="Correct bases where the reads of a pair overlap"/>
-      <param argument="--detect_adapter_for_pe" type="boolean" truevalue="--detect_adapter_for_pe" falsevalue="" label="Find adapters out from the data" help="Otherwise adapters of pairs are found where the reads overlap."/>
-      <param name="unpaired" argument="--unpaired1" type="boolean" truevalue="true" falsevalue="false" label="Save reads whose partner does not pass"/>
-      <param name="failed" argument="--failed_out" type="boolean" truevalue="true" falsevalue="false" label="Save the reads that do not pass"/>
+      <param argument="--detect_adapter_for_pe" type="boolean" truevalue="--detect_adapter_for_pe" falsevalue="" label="Detect adapters automatically" help="Otherwise adapters of pairs are found where the reads overlap."/>
+      <param name="unpaired" argument="--unpaired1" type="boolean" truevalue="true" falsevalue="false" label="Save reads whose mate fails the filters"/>
+      <param name="failed" argument="--failed_out" type="boolean" truevalue="true" falsevalue="false" label="Save reads that fail the filters"/>
     </xml>
     <xml name="adapter" tokens="name,label,help">
       <param name="@NAME@" type="text" optional="true" label="@LABEL@" help="@HELP@">
@@ -28,8 +28,8 @@
       </param>
     </xml>
     <xml name="front_and_tail" tokens="read,name" token_help="">
-      <param name="trim_front@READ@" type="integer" optional="true" min="0" label="Trim bases in front of @NAME@" help="@HELP@"/>
-      <param name="trim_tail@READ@" type="integer" optional="true" min="0" label="Trim bases in the tail of @NAME@" help="@HELP@"/>
+      <param name="trim_front@READ@" type="integer" optional="true" min="0" label="Trim bases from the front of @NAME@" help="@HELP@"/>
+      <param name="trim_tail@READ@" type="integer" optional="true" min="0" label="Trim bases from the tail of @NAME@" help="@HELP@"/>
       <param name="max_len@READ@" type="integer" optional="true" min="1" label="Maximum length of @NAME@" help="Longer ones are trimmed at their tail. @HELP@"/>
     </xml>
     <xml name="sliding" tokens="name,flag,label,help">
@@ -37,7 +37,7 @@
         <param name="selector" argument="@FLAG@" type="boolean" truevalue="yes" falsevalue="no" checked="false" label="@LABEL@" help="@HELP@"/>
         <when value="yes">
           <param name="window" type="integer" value="4" min="1" max="1000" label="Size of the window"/>
-          <param name="quality" type="integer" value="20" min="1" max="36" label="Mean quality that is required"/>
+          <param name="quality" type="integer" value="20" min="1" max="36" label="Required mean quality"/>
         </when>
         <when value="no"/>
       </conditional>
@@ -58,8 +58,8 @@
   </requirements>
   <version_command>fastp --version 2&gt;&amp;1</version_command>
   <stdio>
-    <regex match="^ERROR: " source="stderr" level="fatal" description="The reads are not whole: fastp stopped in the middle of them."/>
-    <regex match="different read numbers of the" source="stderr" level="fatal" description="The two inputs are no pairs: one has more reads than the other."/>
+    <regex match="^ERROR: " source="stderr" level="fatal" description="The input is truncated or malformed: fastp stopped before its end."/>
+    <regex match="different read numbers of the" source="stderr" level="fatal" description="The two inputs are not paired: one has more reads than the other."/>
   </stdio>
   <command detect_errors="exit_code"><![CDATA[
 #set $layout = str($single_paired.single_paired_selector)
@@ -84,7 +84,7 @@ ln -s '$first' first$ending1 &&
 ln -s '$second' second$ending2 &&
   #silent $linked.append('second' + $ending2)
 #end if
-## fastp takes what does not begin like a read for the end of the file, and is content.
+## fastp treats a malformed read as the end of the file and reports no error.
 #for $number, $file in enumerate($linked)
 case "\$(gzip -cdf < $file 2>/dev/null | head -c 1)" in
   @|'') ;;
@@ -94,7 +94,7 @@ esac &&
 #if $adapter_trimming.adapter_fasta
 ln -s '${adapter_trimming.adapter_fasta}' adapters.fasta &&
 #end if
-## fastp writes its command line into its reports: no path of this node is in it.
+## fastp writes its command line into its reports, so it must not contain this node's paths.
 slots=\${GALAXY_SLOTS:-1} && if [ \$slots -gt 16 ]; then slots=16; fi &&
 fastp --thread \$slots --report_title 'fastp report for $title' --html report.html --json report.json
 --in1 first$ending1 --out1 kept1$ending1
@@ -205,7 +205,7 @@ $duplicates.dedup $duplicates.dont_eval_duplication
       </param>
       <when value="single">
         <param name="in1" type="data" format="fastqsanger,fastqsanger.gz" label="Input 1"/>
-        <param name="failed" argument="--failed_out" type="boolean" truevalue="true" falsevalue="false" label="Save the reads that do not pass"/>
+        <param name="failed" argument="--failed_out" type="boolean" truevalue="true" falsevalue="false" label="Save reads that fail the filters"/>
       </when>
       <when value="paired">
         <param name="in1" type="data" format="fastqsanger,fastqsanger.gz" label="Input 1" help="Forward reads."/>
@@ -219,20 +219,20 @@ $duplicates.dedup $duplicates.dont_eval_duplication
     </conditional>
     <section name="adapter_trimming" title="Adapter trimming">
       <param argument="--disable_adapter_trimming" type="boolean" truevalue="--disable_adapter_trimming" falsevalue="" label="Do not trim adapters"/>
-      <expand macro="adapter" name="adapter_sequence1" label="Adapter of input 1" help="Empty: found out from the data for single reads; for pairs, where they overlap."/>
-      <expand macro="adapter" name="adapter_sequence2" label="Adapter of input 2" help="For pairs that do not overlap. Empty: that of input 1."/>
+      <expand macro="adapter" name="adapter_sequence1" label="Adapter of input 1" help="If empty, adapters are detected from the data for single reads, and from the overlap for pairs."/>
+      <expand macro="adapter" name="adapter_sequence2" label="Adapter of input 2" help="For pairs that do not overlap. Defaults to the adapter of input 1."/>
       <param argument="--adapter_fasta" type="data" format="fasta" optional="true" label="Trim all sequences of this FASTA dataset"/>
     </section>
     <section name="global_trimming" title="Global trimming">
       <expand macro="front_and_tail" read="1" name="input 1"/>
-      <expand macro="front_and_tail" read="2" name="input 2" help="Empty: as for input 1."/>
+      <expand macro="front_and_tail" read="2" name="input 2" help="Defaults to the value for input 1."/>
     </section>
     <section name="quality_filtering" title="Quality filtering">
       <param argument="--disable_quality_filtering" type="boolean" truevalue="--disable_quality_filtering" falsevalue="" label="Do not filter by quality"/>
-      <param argument="--qualified_quality_phred" type="integer" value="15" min="0" max="93" label="Quality from which on a base is good"/>
-      <param argument="--unqualified_percent_limit" type="integer" value="40" min="0" max="100" label="Percent of the bases that may be bad"/>
-      <param argument="--n_base_limit" type="integer" value="5" min="0" max="50" label="How many N a read may have"/>
-      <param argument="--average_qual" type="integer" value="0" min="0" max="93" label="Mean quality that a read must have" help="0: no requirement."/>
+      <param argument="--qualified_quality_phred" type="integer" value="15" min="0" max="93" label="Minimum quality of a qualified base"/>
+      <param argument="--unqualified_percent_limit" type="integer" value="40" min="0" max="100" label="Maximum percentage of unqualified bases"/>
+      <param argument="--n_base_limit" type="integer" value="5" min="0" max="50" label="Maximum number of N bases per read"/>
+      <param argument="--average_qual" type="integer" value="0" min="0" max="93" label="Minimum mean quality of a read" help="0: no requirement."/>
     </section>
     <section name="length_filtering" title="Length filtering">
       <param argument="--disable_length_filtering" type="boolean" truevalue="--disable_length_filtering" falsevalue="" label="Do not filter by length"/>
@@ -247,9 +247,9 @@ $duplicates.dedup $duplicates.dont_eval_duplication
       <when value="no"/>
     </conditional>
     <section name="cutting" title="Cutting by quality in sliding windows">
-      <expand macro="sliding" name="cut_front" flag="--cut_front" label="Cut from the front" help="Drops windows of low quality from the front on, until a good one is met."/>
-      <expand macro="sliding" name="cut_tail" flag="--cut_tail" label="Cut from the tail" help="Drops windows of low quality from the tail on, until a good one is met."/>
-      <expand macro="sliding" name="cut_right" flag="--cut_right" label="Cut to the right" help="Goes from front to tail and drops everything from the first window of low quality on."/>
+      <expand macro="sliding" name="cut_front" flag="--cut_front" label="Cut from the front" help="Removes low-quality windows from the front, until a window passes."/>
+      <expand macro="sliding" name="cut_tail" flag="--cut_tail" label="Cut from the tail" help="Removes low-quality windows from the tail, until a window passes."/>
+      <expand macro="sliding" name="cut_right" flag="--cut_right" label="Cut to the right" help="Scans from front to tail, and removes the first low-quality window and everything after it."/>
     </section>
     <conditional name="polyg">
       <param name="selector" type="select" label="Trim poly-G tails">
@@ -264,16 +264,16 @@ $duplicates.dedup $duplicates.dont_eval_duplication
       <when value="off"/>
     </conditional>
     <conditional name="polyx">
-      <param name="selector" argument="--trim_poly_x" type="boolean" truevalue="yes" falsevalue="no" label="Trim tails of one base, whichever"/>
+      <param name="selector" argument="--trim_poly_x" type="boolean" truevalue="yes" falsevalue="no" label="Trim poly-X tails"/>
       <when value="yes">
-        <param argument="--poly_x_min_len" type="integer" value="10" min="1" label="Minimum length of such a tail"/>
+        <param argument="--poly_x_min_len" type="integer" value="10" min="1" label="Minimum length of a poly-X tail"/>
       </when>
       <when value="no"/>
     </conditional>
     <conditional name="umi">
       <param name="selector" argument="--umi" type="boolean" truevalue="yes" falsevalue="no" label="Move unique molecular identifiers (UMI) into the names"/>
       <when value="yes">
-        <param argument="--umi_loc" type="select" label="Where they are">
+        <param argument="--umi_loc" type="select" label="UMI location">
           <option value="read1">Read 1</option>
           <option value="read2">Read 2</option>
           <option value="per_read">Both reads</option>
@@ -281,9 +281,9 @@ $duplicates.dedup $duplicates.dont_eval_duplication
           <option value="index2">Index 2</option>
           <option value="per_index">Both indexes</option>
         </param>
-        <param argument="--umi_len" type="integer" value="8" min="0" max="100" label="Length" help="When they are in the reads."/>
-        <param argument="--umi_skip" type="integer" value="0" min="0" label="Bases to skip after them"/>
-        <param argument="--umi_prefix" type="text" optional="true" label="Prefix" help="Stands before them, with an underscore.">
+        <param argument="--umi_len" type="integer" value="8" min="0" max="100" label="Length" help="Applies when the UMI is part of the read."/>
+        <param argument="--umi_skip" type="integer" value="0" min="0" label="Bases to skip after the UMI"/>
+        <param argument="--umi_prefix" type="text" optional="true" label="Prefix" help="Added before the UMI, separated by an underscore.">
           <sanitizer invalid_char="">
             <valid initial="string.letters,string.digits"/>
             <mapping initial="none"/>
@@ -300,7 +300,7 @@ $duplicates.dedup $duplicates.dont_eval_duplication
     <conditional name="overrepresented">
       <param name="selector" argument="--overrepresentation_analysis" type="boolean" truevalue="yes" falsevalue="no" label="Look for overrepresented sequences"/>
       <when value="yes">
-        <param argument="--overrepresentation_sampling" type="integer" value="20" min="1" max="10000" label="Look at one read in this many"/>
+        <param argument="--overrepresentation_sampling" type="integer" value="20" min="1" max="10000" label="Sample one read in this many"/>
       </when>
       <when value="no"/>
     </conditional>
@@ -503,19 +503,19 @@ $duplicates.dedup $duplicates.dont_eval_duplication
   <help format="markdown"><![CDATA[
 **What it does**
 
-Prepares reads in one pass: trims adapters and bad ends, drops reads that are bad, short or full of N, and reports on the
-reads before and after, as a page and as JSON.
+Preprocesses reads in one pass. Trims adapters and low-quality ends, and discards reads that are of low quality, too
+short or have too many N bases. Reports statistics from before and after, as HTML and JSON.
 
-- **Adapters** of single reads are found out from the data, those of pairs where the two reads overlap. They can also be
-  given, or a FASTA dataset with several.
+- **Adapters** of single reads are detected from the data, those of pairs where the two reads overlap. You can also
+  enter them or supply a FASTA dataset.
 - **Quality filter**: a read is dropped when more than 40 % of its bases are below Q15, or when it has more than five N.
 - **Length filter**: reads below 15 bases are dropped.
-- **Cutting** by quality in sliding windows is off unless it is asked for. *To the right* does what other programs call a
-  sliding window; *from the tail* is what most need.
-- **Pairs** stay together: when one read is dropped its partner is, too, and can be saved apart.
-- **Merging** makes one read of two that overlap.
+- **Cutting** by quality in sliding windows is off by default. *To the right* does what other programs call a sliding
+  window; *from the tail* is the usual choice.
+- **Pairs** stay together: when one read is dropped its mate is, too, and can be saved separately.
+- **Merging** combines two overlapping reads into one.
 
-Reads are written as they were given, compressed or not; what is saved apart is always compressed.
+The output is compressed if the input is. Reads that are saved separately are always compressed.
   ]]></help>
   <citations>
     <citation type="doi">10.1093/bioinformatics/bty560</citation>

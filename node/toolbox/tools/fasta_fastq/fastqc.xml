@@ -15,7 +15,7 @@
     <requirement type="package" version="0.11.9">fastqc</requirement>
   </requirements>
   <version_command>fastqc --version</version_command>
-  <!-- FastQC works on one file with one thread; it takes 250 MB of memory for every thread that it is promised. -->
+  <!-- FastQC uses one thread per file, but reserves 250 MB of memory for each thread that it is given. -->
   <command detect_errors="exit_code"><![CDATA[
 #set $name = ''.join([letter if letter.isalnum() or letter in '._-' else '_' for letter in str($input_file.element_identifier)]).lstrip('.-')[:100] or 'reads'
 #for $ending in ['.fastqsanger.gz', '.fastq.gz', '.fq.gz', '.gz', '.fastqsanger', '.fastq', '.fq', '.bam', '.sam']
@@ -58,9 +58,9 @@ mv report/*_fastqc/fastqc_data.txt '$text_file'
     <param name="input_file" type="data" format="fastq,fastq.gz,bam,unsorted.bam,qname_sorted.bam,sam" label="Raw read data from your current history"/>
     <param argument="--contaminants" type="data" format="tabular" optional="true" label="Contaminant list" help="Two columns: name and sequence. FastQC's own list is used when none is given."/>
     <param argument="--adapters" type="data" format="tabular" optional="true" label="Adapter list" help="Two columns: name and sequence. FastQC's own list is used when none is given."/>
-    <param argument="--limits" type="data" format="txt" optional="true" label="Submodule and limit specifying file" help="Says which parts of the report are made, and when they warn or fail."/>
+    <param argument="--limits" type="data" format="txt" optional="true" label="Submodule and limit specifying file" help="Selects the report's modules and their warning and failure thresholds."/>
     <param argument="--nogroup" type="boolean" truevalue="--nogroup" falsevalue="" label="Disable grouping of bases for reads longer than 50 bases" help="Do not use it with long reads: the plots become very wide."/>
-    <param argument="--kmers" type="integer" value="7" min="2" max="10" label="Length of k-mers to look for" help="Without effect unless the limits file turns the k-mer module on."/>
+    <param argument="--kmers" type="integer" value="7" min="2" max="10" label="Length of k-mers to look for" help="Has no effect unless the limits file turns the k-mer module on."/>
   </inputs>
   <outputs>
     <data name="html_file" format="html" label="${tool.name} on ${on_string}: Webpage"/>
@@ -103,17 +103,17 @@ mv report/*_fastqc/fastqc_data.txt '$text_file'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Looks at the reads of one run and reports on their quality: a page to read, and the numbers behind it as text.
+Reports on the quality of the reads of a sequencing run, as a web page and as raw data.
 
-The report has a part for each of these, marked as good, to be looked at, or bad:
+The report rates each of the following as pass, warning or failure:
 
-- quality of bases along the reads, of whole reads, and by place on the flow cell
+- quality of bases along the reads, of whole reads, and by position on the flow cell
 - content of A, C, G and T along the reads, of G and C, and of N
 - lengths of the reads
 - duplicates and overrepresented sequences, compared with a list of known contaminants
 - adapters
 
-The marks are meant for sequencing of whole genomes. Amplicons and RNA may get bad marks for what is normal there.
+The ratings assume whole-genome sequencing. Normal amplicon and RNA data may fail some checks.
 
 **Input**: FASTQ, compressed or not, SAM or BAM.
   ]]></help>

@@ -71,8 +71,8 @@ seqtk mergepe '$in_file' '$in_second'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes the reads of two files in turn, first and second of each pair, as programs want that read interleaved pairs. A
-message in the job's log says when one file has more reads than the other; what has no partner is left out.
+Interleaves the reads of two paired-end files. If one file has more reads, the extra reads are omitted and the job's log
+shows a warning.
   ]]></help>
   <expand macro="seqtk_citations"/>
 </tool>

@@ -21,7 +21,7 @@ seqtk sample -s $s
   ]]></command>
   <inputs>
     <param name="in_file" type="data" format="fasta,fasta.gz,fastq,fastq.gz" label="Input FASTA/Q file" help="Compressed or not."/>
-    <param argument="-s" type="integer" value="4" min="0" label="Random seed" help="One seed gives the same reads in both files of pairs."/>
+    <param argument="-s" type="integer" value="4" min="0" label="Random seed" help="Use the same seed for both files of a pair to select matching reads."/>
     <conditional name="size">
       <param name="selector" type="select" label="Subsample">
         <option value="number" selected="true">A number of sequences</option>

@@ -37,9 +37,9 @@ seqtk seq -q $quality.q -X $quality.X
     <param name="conversion" type="select" label="Write as">
       <option value="" selected="true">The input's format</option>
       <option value="-A">FASTA: leave out the qualities (-A)</option>
-      <option value="-F">FASTQ with a made-up quality (-F)</option>
+      <option value="-F">FASTQ with a placeholder quality (-F)</option>
     </param>
-    <param name="fake_quality" argument="-F" type="text" value="I" label="Made-up quality" help="One character that every base gets, when FASTQ is made of FASTA.">
+    <param name="fake_quality" argument="-F" type="text" value="I" label="Placeholder quality" help="The quality character given to every base when converting FASTA to FASTQ.">
       <sanitizer invalid_char="">
         <valid initial="string.letters,string.digits">
           <add value="!#%&amp;()*+,-./:;&lt;=&gt;?@[]^_"/>
@@ -48,7 +48,7 @@ seqtk seq -q $quality.q -X $quality.X
       </sanitizer>
       <validator type="regex" message="One letter, digit or punctuation mark.">^[A-Za-z0-9!#%&amp;()*+,./:;&lt;=&gt;?@\[\]^_-]$</validator>
     </param>
-    <param name="line_length" argument="-l" type="integer" value="0" min="0" label="Number of residues per line" help="0: all in one line."/>
+    <param name="line_length" argument="-l" type="integer" value="0" min="0" label="Number of residues per line" help="0 writes each sequence on one line."/>
     <param argument="-r" type="boolean" truevalue="-r" falsevalue="" label="Reverse complement"/>
     <param argument="-C" type="boolean" truevalue="-C" falsevalue="" label="Drop comments at the header lines"/>
     <param argument="-U" type="boolean" truevalue="-U" falsevalue="" label="Convert all bases to uppercase"/>
@@ -63,7 +63,7 @@ seqtk seq -q $quality.q -X $quality.X
         <option value="X">X</option>
       </param>
       <param argument="-Q" type="integer" value="33" min="0" max="64" label="Quality shift" help="33: Sanger; 64: old Illumina."/>
-      <param argument="-V" type="boolean" truevalue="-V" falsevalue="" label="Shift qualities by the quality shift minus 33" help="Makes Sanger qualities of old Illumina ones."/>
+      <param argument="-V" type="boolean" truevalue="-V" falsevalue="" label="Shift qualities by the quality shift minus 33" help="Converts old Illumina qualities to Sanger qualities."/>
     </section>
     <section name="subset" title="Which sequences">
       <param argument="-L" type="integer" value="0" min="0" label="Drop sequences shorter than this"/>
@@ -147,11 +147,11 @@ seqtk seq -q $quality.q -X $quality.X
   <help format="markdown"><![CDATA[
 **What it does**
 
-Changes sequences in FASTA or FASTQ in the most common ways: between formats, line lengths, reverse complement, masking
-by quality or by region, dropping short or ambiguous sequences, keeping one read of interleaved pairs.
+Applies common transformations to FASTA or FASTQ: format conversion, line wrapping, reverse complement, masking by
+quality or by region, dropping short or ambiguous sequences, keeping one read of interleaved pairs.
 
-With several choices, regions are masked first and sequences reversed then. The output is compressed when the input is,
-except when the format changes.
+Regions are masked before sequences are reversed. The output is compressed when the input is, except when the format
+changes.
   ]]></help>
   <expand macro="seqtk_citations"/>
 </tool>

@@ -35,7 +35,7 @@ ${str($source.text).replace(' ', chr(10))}
       <param name="type" type="select" label="Select source of sequence choices">
         <option value="bed" selected="true">FASTA/Q ID regions as BED file</option>
         <option value="name">FASTA/Q ID list</option>
-        <option value="text">FASTA/Q IDs, written here</option>
+        <option value="text">FASTA/Q IDs, entered manually</option>
       </param>
       <when value="bed">
         <param name="in_bed" type="data" format="bed" label="BED file of regions"/>
@@ -44,7 +44,7 @@ ${str($source.text).replace(' ', chr(10))}
         <param name="name_list" type="data" format="txt" label="List of names" help="One on each line."/>
       </when>
       <when value="text">
-        <param name="text" type="text" area="true" label="Names" help="Separated by blanks or line ends.">
+        <param name="text" type="text" area="true" label="Names" help="Separated by spaces or line breaks.">
           <sanitizer invalid_char="_">
             <valid initial="string.letters,string.digits">
               <add value=" ._:|,+=/*#@%-&#10;"/>
@@ -58,7 +58,7 @@ ${str($source.text).replace(' ', chr(10))}
       </when>
     </conditional>
     <param argument="-t" type="boolean" truevalue="-t" falsevalue="" label="Tab delimited output"/>
-    <param argument="-l" type="integer" value="0" min="0" label="Number of residues per line" help="0: all in one line."/>
+    <param argument="-l" type="integer" value="0" min="0" label="Number of residues per line" help="0 writes each sequence on one line."/>
   </inputs>
   <outputs>
     <data name="default" format_source="in_file" label="${tool.name} on ${on_string}">
@@ -114,7 +114,7 @@ ${str($source.text).replace(' ', chr(10))}
 **What it does**
 
 Extracts sequences by name, or parts of them by regions in BED format. Names are compared as a whole, up to the first
-blank. Sequences come in the order of the input. The output is compressed when the input is.
+space. Sequences come in the order of the input. The output is compressed when the input is.
   ]]></help>
   <expand macro="seqtk_citations"/>
 </tool>

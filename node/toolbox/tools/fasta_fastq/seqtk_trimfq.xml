@@ -37,7 +37,7 @@ seqtk trimfq
       <when value="base">
         <param argument="-b" type="integer" value="0" min="0" label="Trim bases from the left"/>
         <param argument="-e" type="integer" value="0" min="0" label="Trim bases from the right"/>
-        <param argument="-L" type="integer" value="0" min="0" label="Keep at most that many bases from the left" help="0: no limit."/>
+        <param argument="-L" type="integer" value="0" min="0" label="Keep at most this many bases from the left" help="0: no limit."/>
       </when>
     </conditional>
   </inputs>

@@ -6,5 +6,5 @@
     <param name="file_count" type="hidden" value="0"/>
   </inputs>
   <outputs/>
-  <help>Brings data into a history. Used by the upload dialog.</help>
+  <help>Imports data into a history. Used by the upload dialog.</help>
 </tool>

@@ -30,8 +30,8 @@
     <data name="output" format="tabular" label="${tool.name} on ${organism}: ${table} (#if $region == 'range' then $getVar('position', 'a region') else $region#)"/>
   </outputs>
   <help><![CDATA[
-Choose a table of the UCSC Genome Browser, and what of it you need. With **Send output to: Galaxy** ticked, "get output" and
-then "Send query to Galaxy" bring you back here, and the data into your history.
+Select a table and the data that you need in the UCSC Genome Browser. Tick **Send output to: Galaxy**, then click "get
+output" and "Send query to Galaxy" to import the data into your history.
   ]]></help>
   <citations>
     <citation type="doi">10.1093/nar/gkh103</citation>

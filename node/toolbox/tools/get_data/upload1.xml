@@ -15,7 +15,7 @@
   <help><![CDATA[
 **Auto-detect**
 
-The format is found out by looking at the data: html, json, fasta, fastqsanger, bed, tabular, csv or plain text. What is
-none of these is kept as it is.
+The format is detected from the content, for example html, json, fasta, fastqsanger, bed, tabular, csv or plain text.
+Unrecognised files are stored unchanged.
   ]]></help>
 </tool>

@@ -8,7 +8,7 @@
     <edam_operation>operation_2238</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-## The order within a group matters to the other operations, and there the whole line decides it.
+## The other operations depend on the order within a group, so ties are sorted by the whole line.
 #set $unordered = ['length', 'unique', 'cat_uniq', 'random', 'min', 'max', 'median']
 LC_ALL=C sort -S 64M -t "\$(printf '\t')" -k '$groupcol,$groupcol'
 #if $ignorecase
@@ -64,7 +64,7 @@ $__table_program__ group sorted.tabular '$out_file1' '$input1' '$groupcol' '$ign
         <option value="no">NO</option>
         <option value="yes">YES</option>
       </param>
-      <param name="opdefault" type="float" optional="true" label="Replace non numeric data" help="This number is used for cells such as NA. Without it, such a cell stops the tool."/>
+      <param name="opdefault" type="float" optional="true" label="Replace non numeric data" help="This number is used for cells such as NA. Without it, such a cell fails the job."/>
     </repeat>
   </inputs>
   <outputs>
@@ -153,16 +153,17 @@ $__table_program__ group sorted.tabular '$out_file1' '$input1' '$groupcol' '$ign
   <help format="markdown"><![CDATA[
 **What it does**
 
-Gathers the lines that have the same value in one column, and computes for every group what the operations ask:
+Groups lines by the value in one column, and applies the selected operations to each group:
 
-- **Mean, Median, Maximum, Minimum, Sum, Standard deviation** need numbers. Any other cell stops the tool, unless you give
-  a replacement. A first line of column titles is left out, and the tool says so.
-- The mean and the standard deviation, which divides by *n*, have six digits. Rounding takes a half to the even neighbour.
+- **Mean, Median, Maximum, Minimum, Sum, Standard deviation** need numbers. Any other cell fails the job, unless you
+  give a replacement. A first line of column titles is omitted, with a message.
+- The mean and the standard deviation, which divides by *n*, have six digits. Halves are rounded to the nearest even
+  number.
 - **Mode** lists the most frequent values.
 - **Count** counts the lines, **Count Distinct** the different values.
 - **Concatenate** lists the values with commas, **Concatenate Distinct** each of them once, **Randomly pick** takes one.
 
-The answer has one line for each group: its value, then one column for each operation. Groups are sorted by their value.
+The output has one line for each group: its value, then one column for each operation. Groups are sorted by their value.
   ]]></help>
   <expand macro="cite_galaxy"/>
 </tool>

@@ -26,7 +26,7 @@ $__table_program__ join '$input1' '$out_file1' '$parameters' '$input2' '$input1.
       <option value="-u">Yes</option>
       <option value="" selected="true">No</option>
     </param>
-    <param name="partial" type="select" label="Keep lines of first input that are incomplete" help="Lines that have no such column.">
+    <param name="partial" type="select" label="Keep lines of first input that are incomplete" help="Lines that lack the join column.">
       <option value="-p">Yes</option>
       <option value="" selected="true">No</option>
     </param>
@@ -123,7 +123,7 @@ $__table_program__ join '$input1' '$out_file1' '$parameters' '$input2' '$input1.
   <help format="markdown"><![CDATA[
 **What it does**
 
-Joins lines of two datasets that have the same value in the chosen columns. Every pair of lines that fits becomes one
+Joins lines of two datasets that have the same value in the chosen columns. Every matching pair of lines becomes one
 line: all columns of the first dataset, then all columns of the second. The order is that of the first dataset.
 
 - Values are compared character by character; upper and lower case differ.

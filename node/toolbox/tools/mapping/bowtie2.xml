@@ -110,10 +110,10 @@ mv mapped.bam '$output'
   ]]></command>
   <inputs>
     <expand macro="reads" formats="fastqsanger,fastqsanger.gz"/>
-    <param name="unaligned_file" type="boolean" truevalue="true" falsevalue="false" checked="false" label="Write unaligned reads (in fastq format) to separate file(s)" help="Of pairs: those that do not align concordantly. Compressed."/>
-    <param name="aligned_file" type="boolean" truevalue="true" falsevalue="false" checked="false" label="Write aligned reads (in fastq format) to separate file(s)" help="Of pairs: those that align concordantly. Compressed."/>
+    <param name="unaligned_file" type="boolean" truevalue="true" falsevalue="false" checked="false" label="Write unaligned reads (in fastq format) to separate file(s)" help="For pairs, those that do not align concordantly. Compressed."/>
+    <param name="aligned_file" type="boolean" truevalue="true" falsevalue="false" checked="false" label="Write aligned reads (in fastq format) to separate file(s)" help="For pairs, those that align concordantly. Compressed."/>
     <conditional name="paired_options">
-      <param name="paired_options_selector" type="select" label="Do you want to set paired-end options?" help="Without effect for single reads.">
+      <param name="paired_options_selector" type="select" label="Do you want to set paired-end options?" help="Has no effect for single reads.">
         <option value="no" selected="true">No</option>
         <option value="yes">Yes</option>
       </param>
@@ -156,7 +156,7 @@ mv mapped.bam '$output'
       <when value="full">
         <section name="input_options" title="Input">
           <param name="skip" argument="-s" type="integer" value="0" min="0" label="Skip the first reads or pairs"/>
-          <param name="upto" argument="-u" type="integer" optional="true" min="1" label="Align only that many reads or pairs" help="Empty: all of them."/>
+          <param name="upto" argument="-u" type="integer" optional="true" min="1" label="Align only this many reads or pairs" help="Leave empty to align all reads."/>
           <param name="trim5" argument="-5" type="integer" value="0" min="0" label="Trim bases from the 5' end"/>
           <param name="trim3" argument="-3" type="integer" value="0" min="0" label="Trim bases from the 3' end"/>
           <param name="phred" type="select" label="Encoding of the qualities">
@@ -181,7 +181,7 @@ mv mapped.bam '$output'
           <param argument="--ma" type="integer" value="2" min="0" label="Bonus for a match" help="In local alignments only."/>
           <param name="mp_max" argument="--mp" type="integer" value="6" min="0" label="Maximum penalty for a mismatch"/>
           <param name="mp_min" argument="--mp" type="integer" value="2" min="0" label="Minimum penalty for a mismatch"/>
-          <param argument="--np" type="integer" value="1" min="0" label="Penalty for a base that is none of A, C, G, T"/>
+          <param argument="--np" type="integer" value="1" min="0" label="Penalty for an ambiguous base"/>
           <param name="rdg_open" argument="--rdg" type="integer" value="5" min="0" label="Penalty for opening a gap in the read"/>
           <param name="rdg_extend" argument="--rdg" type="integer" value="3" min="0" label="Penalty for extending a gap in the read"/>
           <param name="rfg_open" argument="--rfg" type="integer" value="5" min="0" label="Penalty for opening a gap in the reference"/>
@@ -189,9 +189,9 @@ mv mapped.bam '$output'
         </section>
         <section name="reporting_options" title="Reporting and effort">
           <conditional name="reporting">
-            <param name="selector" type="select" label="Which alignments are written">
+            <param name="selector" type="select" label="Alignments to report">
               <option value="best" selected="true">The best one, with mapping quality</option>
-              <option value="k">Up to a number of them</option>
+              <option value="k">Up to a given number</option>
               <option value="a">All (very slow)</option>
             </param>
             <when value="best"/>
@@ -200,15 +200,15 @@ mv mapped.bam '$output'
             </when>
             <when value="a"/>
           </conditional>
-          <param argument="-D" type="integer" value="15" min="0" label="Give up after that many failed extensions in a row"/>
+          <param argument="-D" type="integer" value="15" min="0" label="Give up after this many failed extensions in a row"/>
           <param argument="-R" type="integer" value="2" min="0" label="Sets of seeds to try for reads with repetitive seeds"/>
-          <param argument="--seed" type="integer" value="0" min="0" label="Seed of the random numbers"/>
+          <param argument="--seed" type="integer" value="0" min="0" label="Random seed"/>
         </section>
       </when>
     </conditional>
-    <section name="sam_options" title="What is written">
-      <param argument="--no-unal" type="boolean" truevalue="--no-unal" falsevalue="" label="Leave out reads that do not align"/>
-      <param argument="--omit-sec-seq" type="boolean" truevalue="--omit-sec-seq" falsevalue="" label="Leave out bases and qualities of secondary alignments"/>
+    <section name="sam_options" title="Output options">
+      <param argument="--no-unal" type="boolean" truevalue="--no-unal" falsevalue="" label="Exclude reads that do not align"/>
+      <param argument="--omit-sec-seq" type="boolean" truevalue="--omit-sec-seq" falsevalue="" label="Exclude bases and qualities of secondary alignments"/>
       <param argument="--xeq" type="boolean" truevalue="--xeq" falsevalue="" label="Write = and X instead of M"/>
     </section>
     <param name="save_mapping_stats" type="boolean" truevalue="true" falsevalue="false" checked="false" label="Save the bowtie2 mapping statistics to the history"/>
@@ -389,19 +389,20 @@ mv mapped.bam '$output'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Maps reads of some 50 to 1000 bases against a reference genome with Bowtie 2, and writes the alignments as BAM, sorted
-by position. Gaps, single and paired reads are supported, and local alignments, in which the ends of a read may be left
-out.
+Maps reads of about 50 to 1000 bases against a reference genome with Bowtie 2, and writes the alignments as BAM, sorted
+by position. Gaps, single and paired reads are supported, and local alignments, in which the ends of a read may be
+clipped.
 
-**Reference**: a genome from the history is indexed first, each time anew. Where the operator of this node has added indexes,
-*Use a built-in genome index* offers them.
+**Reference**: a genome from the history is indexed for every job. If the operator of this node has added indexes, *Use
+a built-in genome index* offers them.
 
 **Presets** choose between speed and sensitivity; *local* allows clipped ends. With the full list each option can be set
-by itself. Its defaults are those of the sensitive end-to-end preset.
+individually. Its defaults are those of the sensitive end-to-end preset.
 
-**Read groups** say which sample and run a read belongs to. Set them when variants will be called in several samples.
+**Read groups** identify which sample and run a read belongs to. Set them when variants will be called in several
+samples.
 
-**Aligned and unaligned reads** can be saved beside the alignments, compressed; pairs as two datasets.
+**Aligned and unaligned reads** can be saved in addition to the alignments, compressed; pairs as two datasets.
   ]]></help>
   <citations>
     <citation type="doi">10.1038/nmeth.1923</citation>

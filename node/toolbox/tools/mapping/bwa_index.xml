@@ -65,8 +65,8 @@ tar -cf '$index' --owner=0 --group=0 --numeric-owner --sort=name --mtime=@0 -C i
   <help format="markdown"><![CDATA[
 **What it does**
 
-Makes the files that BWA needs to map reads against a genome, and keeps them together in one dataset, an archive. Choose
-it in *Map with BWA-MEM* under *Use an index from history*: the index of a large genome takes much longer than a mapping.
+Builds the BWA index of a genome and stores it as one archive dataset. Select it in *Map with BWA-MEM* under *Use an
+index from history*. Reusing an index saves time, because indexing a large genome takes much longer than mapping.
   ]]></help>
   <citations>
     <citation type="doi">10.1093/bioinformatics/btp324</citation>

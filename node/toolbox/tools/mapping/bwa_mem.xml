@@ -34,7 +34,7 @@ ln -s '${reference_source.ref_file.fields.path}.$part' genome.$part &&
 #elif $source == 'index'
   #set $index = 'index/reference.fa'
 mkdir index &&
-## Only the bytes of each member are taken. A link has none, so it is refused and never created.
+## Extract only the content of each member. Links have no content, so they are rejected and never created.
 for part in amb ann bwt pac sa; do
 tar -xOf '$reference_source.index_file' reference.fa.\$part > index/reference.fa.\$part && test -s index/reference.fa.\$part
 || { echo 'The chosen dataset is no index made by "Build a BWA index".' >&2; exit 1; };
@@ -96,9 +96,9 @@ $index ${' '.join($read_files)}
     <expand macro="reads"/>
     <expand macro="read_groups"/>
     <conditional name="insert_size">
-      <param name="selector" type="select" label="Insert sizes of pairs" help="Without effect for single reads.">
-        <option value="infer" selected="true">Find out from the data</option>
-        <option value="set">Set by hand</option>
+      <param name="selector" type="select" label="Insert sizes of pairs" help="Has no effect for single reads.">
+        <option value="infer" selected="true">Infer from the data</option>
+        <option value="set">Set manually</option>
       </param>
       <when value="infer"/>
       <when value="set">
@@ -141,14 +141,14 @@ $index ${' '.join($read_files)}
           <param name="L_3prime" type="integer" value="5" min="0" label="Penalty for clipping at the 3' end" argument="-L"/>
           <param argument="-U" type="integer" value="17" min="0" label="Penalty for an unpaired read pair"/>
         </section>
-        <section name="io_options" title="What is written">
+        <section name="io_options" title="Output options">
           <param argument="-T" type="integer" value="30" min="0" label="Minimum score of an alignment"/>
-          <param argument="-h" type="integer" value="5" min="0" label="Write up to that many alternative hits into the XA tag"/>
+          <param argument="-h" type="integer" value="5" min="0" label="Write up to this many alternative hits into the XA tag"/>
           <param argument="-a" type="boolean" truevalue="-a" falsevalue="" label="Write all alignments of single or unpaired reads"/>
           <param argument="-C" type="boolean" truevalue="-C" falsevalue="" label="Append the comments of the reads" help="They must be valid SAM tags."/>
           <param argument="-V" type="boolean" truevalue="-V" falsevalue="" label="Write the reference's header into the XR tag"/>
           <param argument="-Y" type="boolean" truevalue="-Y" falsevalue="" label="Soft clipping for supplementary alignments"/>
-          <param argument="-M" type="boolean" truevalue="-M" falsevalue="" label="Mark shorter split hits as secondary" help="For programs that do not know supplementary alignments."/>
+          <param argument="-M" type="boolean" truevalue="-M" falsevalue="" label="Mark shorter split hits as secondary" help="For programs that do not support supplementary alignments."/>
         </section>
       </when>
     </conditional>
@@ -302,10 +302,10 @@ sorted as chosen. Reads may be single, in two datasets or in a paired collection
 
 **Reference**
 
-A genome from the history is indexed first, each time anew. For a large genome use *Build a BWA index* once and choose
-*Use an index from history* here. Where the operator of this node has added indexes, *Use a built-in genome index* offers them.
+A genome from the history is indexed for every job. For a large genome use *Build a BWA index* once and choose *Use an
+index from history* here. If the operator of this node has added indexes, *Use a built-in genome index* offers them.
 
-**Read groups** say which sample and which run a read belongs to. Set them when variants will be called in several
+**Read groups** identify which sample and which run a read belongs to. Set them when variants will be called in several
 samples together. With *Set, with the name of the reads*, the identifier and the sample are the name of the (forward)
 reads or of the collection; characters other than letters, digits, dot, dash and underscore become underscores.
 

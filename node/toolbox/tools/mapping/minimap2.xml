@@ -77,16 +77,16 @@ mv mapped.bam '$alignment_output'
   <inputs>
     <expand macro="reference_source"/>
     <expand macro="reads"/>
-    <param name="analysis_type_selector" argument="-x" type="select" label="Select a profile of preset options" help="Options that are set below go before the profile's.">
+    <param name="analysis_type_selector" argument="-x" type="select" label="Select a profile of preset options" help="Options set below override the profile.">
       <option value="map-ont" selected="true">Nanopore reads against a reference (map-ont)</option>
       <option value="map-hifi">PacBio HiFi reads against a reference (map-hifi)</option>
       <option value="map-pb">PacBio CLR reads against a reference (map-pb)</option>
       <option value="sr">Short reads, single or paired (sr)</option>
       <option value="splice">Long reads across introns (splice)</option>
       <option value="splice:hq">PacBio CCS reads across introns (splice:hq)</option>
-      <option value="asm5">Assembly against a genome that differs by some 0.1 % (asm5)</option>
-      <option value="asm10">Assembly against a genome that differs by some 1 % (asm10)</option>
-      <option value="asm20">Assembly against a genome that differs by some 5 % (asm20)</option>
+      <option value="asm5">Assembly against a genome that differs by about 0.1 % (asm5)</option>
+      <option value="asm10">Assembly against a genome that differs by about 1 % (asm10)</option>
+      <option value="asm20">Assembly against a genome that differs by about 5 % (asm20)</option>
       <option value="ava-ont">Overlaps among Nanopore reads (ava-ont)</option>
       <option value="ava-pb">Overlaps among PacBio CLR reads (ava-pb)</option>
       <option value="none">No profile</option>
@@ -96,20 +96,20 @@ mv mapped.bam '$alignment_output'
       <param argument="-H" type="boolean" truevalue="-H" falsevalue="" label="Use homopolymer-compressed k-mers" help="For PacBio CLR reads."/>
       <param argument="-k" type="integer" optional="true" min="4" max="28" label="K-mer size"/>
       <param argument="-w" type="integer" optional="true" min="1" label="Minimizer window size"/>
-      <param argument="-I" type="integer" value="4" min="1" label="Split the index for about that many billion bases"/>
+      <param argument="-I" type="integer" value="4" min="1" label="Split the index into parts of about this many billion bases"/>
     </section>
     <section name="mapping_options" title="Mapping options">
-      <param argument="-f" type="float" optional="true" min="0" max="1" label="Leave out the most frequent fraction of minimizers"/>
-      <param argument="-g" type="integer" optional="true" min="1" label="Stop a chain when there are no minimizers in that many bases"/>
+      <param argument="-f" type="float" optional="true" min="0" max="1" label="Exclude the most frequent fraction of minimizers"/>
+      <param argument="-g" type="integer" optional="true" min="1" label="Stop a chain when there are no minimizers in this many bases"/>
       <param argument="-G" type="integer" optional="true" min="1" label="Maximum length of introns" help="With the splice profiles."/>
       <param argument="-F" type="integer" optional="true" min="1" label="Maximum length of fragments" help="With short reads."/>
       <param argument="-n" type="integer" optional="true" min="1" label="Minimum number of minimizers on a chain"/>
       <param argument="-m" type="integer" optional="true" min="0" label="Minimum score of a chain"/>
       <param argument="-p" type="float" optional="true" min="0" max="1" label="Minimum ratio of secondary to primary score"/>
-      <param argument="-N" type="integer" optional="true" min="0" label="Keep at most that many secondary alignments"/>
+      <param argument="-N" type="integer" optional="true" min="0" label="Keep at most this many secondary alignments"/>
       <param argument="-X" type="boolean" truevalue="-X" falsevalue="" label="Skip self and dual mappings" help="For comparing all reads with all."/>
       <param name="secondary" type="select" label="Write secondary alignments?">
-        <option value="" selected="true">As the profile says</option>
+        <option value="" selected="true">Use the profile's setting</option>
         <option value="--secondary=yes">Yes</option>
         <option value="--secondary=no">No</option>
       </param>
@@ -120,8 +120,8 @@ mv mapped.bam '$alignment_output'
       <param argument="-O" type="integer" optional="true" min="0" label="Penalty for opening a gap"/>
       <param argument="-E" type="integer" optional="true" min="0" label="Penalty for extending a gap"/>
       <param argument="-s" type="integer" optional="true" min="0" label="Minimum score of an alignment"/>
-      <param argument="-u" type="select" label="How to find the signals of introns" help="With the splice profiles.">
-        <option value="" selected="true">As the profile says</option>
+      <param argument="-u" type="select" label="How to find splice sites" help="With the splice profiles.">
+        <option value="" selected="true">Use the profile's setting</option>
         <option value="f">On the transcript's strand</option>
         <option value="b">On both strands</option>
         <option value="n">Not at all</option>

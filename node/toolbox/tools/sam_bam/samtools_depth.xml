@@ -44,7 +44,7 @@ $header -o '$output' ${' '.join($files)}
     <conditional name="cond_region">
       <param name="select_region" type="select" label="Filter by regions">
         <option value="no" selected="true">No</option>
-        <option value="text">A region that is written here</option>
+        <option value="text">Enter a region manually</option>
         <option value="tab">Regions of a BED dataset</option>
       </param>
       <when value="no"/>
@@ -69,7 +69,7 @@ $header -o '$output' ${' '.join($files)}
     <param name="mapquality" argument="-Q" type="integer" value="0" min="0" label="Minimum mapping quality"/>
     <param name="deletions" argument="-J" type="boolean" truevalue="-J" falsevalue="" label="Count reads with a deletion at a position"/>
     <param argument="-s" type="boolean" truevalue="-s" falsevalue="" label="Count overlaps of the reads of a pair once"/>
-    <expand macro="flags" name="required_flags" argument="-g" label="Count reads in spite of these flags"/>
+    <expand macro="flags" name="required_flags" argument="-g" label="Include reads with these flags"/>
     <expand macro="flags" name="skipped_flags" argument="-G" label="Do not count reads with these flags"/>
     <param name="header" argument="-H" type="boolean" truevalue="-H" falsevalue="" label="Write a header line"/>
   </inputs>
@@ -112,8 +112,8 @@ $header -o '$output' ${' '.join($files)}
   <help format="markdown"><![CDATA[
 **What it does**
 
-Counts how many reads cover each position. The columns are the sequence, the position from 1, and the depth in every
-dataset, in their order. Reads that are unmapped, secondary, failed or duplicates are not counted unless it is asked for.
+Counts how many reads cover each position. The columns are the sequence, the 1-based position, and the depth in every
+dataset, in their order. Reads that are unmapped, secondary, failed or duplicates are not counted by default.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

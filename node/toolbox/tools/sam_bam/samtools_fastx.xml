@@ -74,9 +74,9 @@ by_name.bam > rest.txt
         <option value="fasta">FASTA</option>
       </param>
       <when value="fastqsanger.gz">
-        <param name="default_quality" argument="-v" type="integer" optional="true" min="0" max="93" label="Quality of bases that have none"/>
-        <param name="output_quality" argument="-O" type="boolean" truevalue="-O" falsevalue="" label="Take original qualities (the tag OQ) where they are"/>
-        <param name="ilumina_casava" argument="-i" type="boolean" truevalue="-i" falsevalue="" label="Add what Casava 1.8 writes to the names"/>
+        <param name="default_quality" argument="-v" type="integer" optional="true" min="0" max="93" label="Default quality for bases without one"/>
+        <param name="output_quality" argument="-O" type="boolean" truevalue="-O" falsevalue="" label="Use original qualities (OQ tag) if present"/>
+        <param name="ilumina_casava" argument="-i" type="boolean" truevalue="-i" falsevalue="" label="Add Casava 1.8 fields to the read names"/>
       </when>
       <when value="fasta"/>
     </conditional>
@@ -84,10 +84,10 @@ by_name.bam > rest.txt
       <option value="r1" selected="true">First reads of pairs</option>
       <option value="r2" selected="true">Second reads of pairs</option>
       <option value="other">Reads that are neither first nor second (single-end reads)</option>
-      <option value="st">Reads of pairs whose partner is missing</option>
+      <option value="st">Paired reads whose mate is missing</option>
     </param>
     <expand macro="flags" name="inclusive_filter" argument="-f" label="Only reads with all of these flags"/>
-    <param name="exclusive_filter" argument="-F" type="select" multiple="true" optional="true" label="Leave out reads with any of these flags">
+    <param name="exclusive_filter" argument="-F" type="select" multiple="true" optional="true" label="Exclude reads with any of these flags">
       <option value="4">Read is unmapped</option>
       <option value="8">Mate is unmapped</option>
       <option value="256" selected="true">Alignment is not primary</option>
@@ -171,9 +171,9 @@ by_name.bam > rest.txt
   <help format="markdown"><![CDATA[
 **What it does**
 
-Makes reads of alignments: the first and the second reads of pairs in two datasets, in the same order, and single reads
-and reads whose partner is missing apart. Alignments are sorted by name first where they are not. Reads that are mapped
-to the reverse strand are turned back, so that they are as the sequencer wrote them.
+Extracts reads from alignments. The first and second reads of pairs go to two datasets, in the same order. Single reads
+and reads without a mate are written separately. Alignments are first sorted by name if necessary. Reads mapped to the
+reverse strand are restored to their original orientation.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

@@ -62,8 +62,8 @@ samtools flagstat -@ \$addthreads -O $output_type '$input1' > '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Counts alignments by their flags: how many reads there are, how many of them are mapped, paired as they should be,
-duplicates, and so on. Each count is given for reads that pass quality checks and for those that fail them.
+Counts alignments by their flags: how many reads there are, how many of them are mapped, properly paired, duplicates,
+and so on. Each count is given for reads that pass quality checks and for those that fail them.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

@@ -45,7 +45,7 @@ samtools idxstats -@ \$addthreads $alignment_file > '$output'
 **What it does**
 
 Counts the reads of every reference sequence. The columns are its name, its length, the number of mapped reads, and of
-unmapped reads whose mate is mapped there. The last line counts reads that are mapped nowhere.
+unmapped reads whose mate is mapped there. The last line counts unplaced reads.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

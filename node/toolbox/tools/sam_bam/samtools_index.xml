@@ -1,5 +1,5 @@
 <tool id="samtools_index" name="Samtools index" version="1.16.1" profile="24.2">
-  <description>makes the index of a sorted BAM or CRAM</description>
+  <description>index a sorted BAM or CRAM file</description>
   <macros>
     <import>../shared/macros.xml</import>
     <import>samtools_macros.xml</import>
@@ -26,7 +26,7 @@ samtools index -@ \$addthreads
   <inputs>
     <param name="input" type="data" format="bam,cram" label="Sorted BAM or CRAM dataset"/>
     <conditional name="index">
-      <param name="type" type="select" label="Kind of index" help="CRAM always has an index of its own kind.">
+      <param name="type" type="select" label="Kind of index" help="CRAM always uses its own index format.">
         <option value="bai" selected="true">BAI</option>
         <option value="csi">CSI, for chromosomes of more than 512 megabases</option>
       </param>
@@ -75,8 +75,8 @@ samtools index -@ \$addthreads
   <help format="markdown"><![CDATA[
 **What it does**
 
-Makes the index of alignments that are sorted by position, for programs outside. Tools of this server make an index
-themselves where they need one.
+Indexes coordinate-sorted alignments for use in external programs. Tools on this server create an index themselves when
+they need one.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

@@ -16,7 +16,7 @@
     </param>
   </xml>
   <xml name="rest">
-    <param name="rest" argument="-U" type="boolean" truevalue="true" falsevalue="false" label="Write the alignments that are left out to a second dataset"/>
+    <param name="rest" argument="-U" type="boolean" truevalue="true" falsevalue="false" label="Write the excluded alignments to a second dataset"/>
   </xml>
   <xml name="name_text" tokens="name,argument,label">
     <param name="@NAME@" argument="@ARGUMENT@" type="text" optional="true" label="@LABEL@">
@@ -26,11 +26,11 @@
         </valid>
         <mapping initial="none"/>
       </sanitizer>
-      <validator type="regex" message="Letters, digits, blanks and . _ : + = / - may be used, the dash and the blank not as the first.">^([A-Za-z0-9._:+=/][A-Za-z0-9 ._:+=/-]{0,199})?$</validator>
+      <validator type="regex" message="Letters, digits, spaces and . _ : + = / - may be used. Do not start with a dash or a space.">^([A-Za-z0-9._:+=/][A-Za-z0-9 ._:+=/-]{0,199})?$</validator>
     </param>
   </xml>
   <xml name="tag_list" tokens="name,argument,label">
-    <param name="@NAME@" argument="@ARGUMENT@" type="text" optional="true" label="@LABEL@" help="Two letters each, with commas between.">
+    <param name="@NAME@" argument="@ARGUMENT@" type="text" optional="true" label="@LABEL@" help="Two letters each, separated by commas.">
       <sanitizer invalid_char="">
         <valid initial="string.letters,string.digits">
           <add value=","/>
@@ -41,8 +41,8 @@
     </param>
   </xml>
 
-  <!-- $alignments → $alignment_file, a link whose name says what it is. samtools writes its command line into what it makes:
-       with links, and with outputs that are moved, no path of this node is in it. -->
+  <!-- Links $alignments as $alignment_file, with a name that shows its format. samtools records its command line in its
+       output, so inputs are linked and outputs are moved to keep this node's paths out of it. -->
   <token name="@LINK_ALIGNMENTS@"><![CDATA[
 #if $alignments.is_of_type('sam')
   #set $alignment_file = 'alignments.sam'
@@ -54,7 +54,7 @@
 ln -s '$alignments' $alignment_file &&
   ]]></token>
 
-  <!-- The same with an index. SAM becomes BAM first, and what is not sorted is sorted. -->
+  <!-- Links the alignments together with an index. SAM is first converted to BAM, and unsorted input is sorted. -->
   <token name="@PREPARE_INDEXED@"><![CDATA[
 #if $alignments.is_of_type('sam', 'unsorted.bam', 'qname_sorted.bam')
   #set $alignment_file = 'alignments.bam'

@@ -44,11 +44,11 @@ mv merged.bam '$output'
   ]]></command>
   <inputs>
     <param name="bamfiles" type="data" format="bam,qname_sorted.bam" multiple="true" min="1" label="Alignments in BAM format" help="All sorted by position, or all by name."/>
-    <param name="headerbam" argument="-h" type="data" format="bam,sam,qname_sorted.bam" optional="true" label="Take the header of this dataset" help="Otherwise the headers are merged."/>
-    <param name="idrg" argument="-c" type="boolean" truevalue="-c" falsevalue="" label="Read groups of the same name are the same" help="Otherwise one of them gets another name."/>
-    <param name="idpg" argument="-p" type="boolean" truevalue="-p" falsevalue="" label="Program entries of the same name are the same"/>
+    <param name="headerbam" argument="-h" type="data" format="bam,sam,qname_sorted.bam" optional="true" label="Use the header of this dataset" help="Otherwise the headers are merged."/>
+    <param name="idrg" argument="-c" type="boolean" truevalue="-c" falsevalue="" label="Combine read groups with the same name" help="Otherwise one of them is renamed."/>
+    <param name="idpg" argument="-p" type="boolean" truevalue="-p" falsevalue="" label="Combine program entries with the same name"/>
     <param name="bed_file" argument="-L" type="data" format="bed" optional="true" label="Only alignments in these regions" help="For alignments that are sorted by position."/>
-    <param name="seed" argument="-s" type="integer" optional="true" min="0" label="Seed of the random numbers in new names"/>
+    <param name="seed" argument="-s" type="integer" optional="true" min="0" label="Random seed for new names"/>
   </inputs>
   <outputs>
     <data name="output" format_source="bamfiles" label="${tool.name} on ${on_string}: merged alignments"/>
@@ -93,9 +93,8 @@ mv merged.bam '$output'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Merges alignments that are sorted in the same way into one dataset, which is sorted in that way too. Reference sequences
-and read groups of all datasets are in its header; read groups that have one name in two datasets are told apart unless
-they are said to be the same.
+Merges alignments that have the same sort order, and preserves that order. The header contains the reference sequences
+and read groups of all inputs. Read groups with the same name stay separate unless you choose to combine them.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

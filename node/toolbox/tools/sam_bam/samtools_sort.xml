@@ -60,7 +60,7 @@ mv sorted.bam '$output1'
       </when>
       <when value="template"/>
     </conditional>
-    <param name="minhash" argument="-M" type="boolean" truevalue="true" falsevalue="false" label="Put unmapped reads that resemble each other side by side" help="With coordinates only. Files become smaller."/>
+    <param name="minhash" argument="-M" type="boolean" truevalue="true" falsevalue="false" label="Group similar unmapped reads together" help="Applies only when sorting by coordinate. Reduces the file size."/>
     <param name="level" argument="-l" type="integer" value="6" min="0" max="9" label="Compression level" help="0: none; 9: the smallest file."/>
     <param name="reference" type="data" format="fasta,fasta.gz" optional="true" label="Reference sequence" help="Needed for reading most CRAM."/>
   </inputs>
@@ -116,8 +116,8 @@ mv sorted.bam '$output1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Sorts alignments by position, by the names of the reads, or by the value of a tag, and writes BAM. Most programs want
-alignments sorted by position; some, such as those that make reads of alignments, want them sorted by name.
+Sorts alignments by position, by the names of the reads, or by the value of a tag, and writes BAM. Most programs need
+alignments sorted by position; some, such as those that extract reads from alignments, need them sorted by name.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

@@ -62,7 +62,7 @@ $alignment_file > '$output'
     </conditional>
     <param argument="--remove-dups" type="boolean" truevalue="--remove-dups" falsevalue="" label="Leave out duplicates"/>
     <param argument="--remove-overlaps" type="boolean" truevalue="--remove-overlaps" falsevalue="" label="Count overlaps of the reads of a pair once"/>
-    <param argument="--sparse" type="boolean" truevalue="--sparse" falsevalue="" label="Leave out insert sizes that do not occur"/>
+    <param argument="--sparse" type="boolean" truevalue="--sparse" falsevalue="" label="Exclude insert sizes that do not occur"/>
     <expand macro="flags" name="require_flags" argument="-f" label="Only reads with all of these flags set"/>
     <expand macro="flags" name="exclude_flags" argument="-F" label="Leave out reads with any of these flags set"/>
     <expand macro="name_text" name="read_group" argument="-I" label="Only this read group or sample"/>
@@ -110,8 +110,8 @@ $alignment_file > '$output'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Computes statistics of alignments: a summary (lines that begin with `SN`), and tables of qualities, lengths, insert sizes,
-indels, coverage, GC content and more. Each table begins with a comment that says what its columns are.
+Computes statistics of alignments: a summary (lines that begin with `SN`), and tables of qualities, lengths, insert
+sizes, indels, coverage, GC content and more. Each table begins with a comment that describes its columns.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

@@ -98,7 +98,7 @@ samtools view -@ \$addthreads
 #end if
 #for $file in $written
   #if $mode == 'cram'
-## The writer of CRAM names its reference by its full path, in a folder that is gone when the job is.
+## The CRAM writer records the full path of the reference, which is in a folder that is deleted after the job.
 && samtools reheader --no-PG -c "sed 's/\tUR:[^\t]*//'" $file > ${file}.cram && mv ${file}.cram $file
   #end if
 #end for
@@ -134,12 +134,12 @@ samtools view -@ \$addthreads
       <conditional name="regions">
         <param name="selector" type="select" label="Filter by region">
           <option value="no" selected="true">No</option>
-          <option value="manual">By regions that are written here</option>
+          <option value="manual">By manually entered regions</option>
           <option value="bed">By regions of a BED dataset</option>
         </param>
         <when value="no"/>
         <when value="manual">
-          <param name="regions" type="text" label="Regions" help="For instance chr1 or chr2:1000-2000; several with commas.">
+          <param name="regions" type="text" label="Regions" help="For instance chr1 or chr2:1000-2000; separate regions with commas.">
             <expand macro="region_sanitizer"/>
             <validator type="empty_field" message="A region is needed."/>
             <expand macro="region_validator"/>
@@ -166,7 +166,7 @@ samtools view -@ \$addthreads
         </sanitizer>
         <validator type="regex" message="A tag such as NM, or NM:0.">^([A-Za-z][A-Za-z0-9](:[A-Za-z0-9._:+=/*-]{1,200})?)?$</validator>
       </param>
-      <param name="names" argument="-N" type="data" format="txt" optional="true" label="Only reads that this list names" help="One name on each line."/>
+      <param name="names" argument="-N" type="data" format="txt" optional="true" label="Only reads named in this list" help="One name on each line."/>
       <param name="expression" argument="-e" type="text" optional="true" label="Only alignments for which this expression is true" help="For instance: mapq &gt;= 30 &amp;&amp; [NM] &lt; 3">
         <expand macro="expression_checks"/>
       </param>
@@ -179,7 +179,7 @@ samtools view -@ \$addthreads
       <when value="no"/>
       <when value="fraction">
         <param name="fraction" argument="--subsample" type="float" value="0.1" min="0" max="1" label="Fraction to keep"/>
-        <param name="seed" argument="--subsample-seed" type="integer" value="1" min="0" label="Seed of the random numbers"/>
+        <param name="seed" argument="--subsample-seed" type="integer" value="1" min="0" label="Random seed"/>
       </when>
     </conditional>
     <section name="tags" title="Tags">
@@ -337,15 +337,16 @@ samtools view -@ \$addthreads
   <help format="markdown"><![CDATA[
 **What it does**
 
-Reads alignments and writes those that are asked for, in the format that is asked for: between SAM, BAM and CRAM, by
-region, quality, flags, read group, tag, name or expression, or a random part of them.
+Converts between SAM, BAM and CRAM. Can also filter alignments by region, quality, flags, read group, tag, name or
+expression, or take a random sample.
 
-- **Regions** that are written need sorted alignments; an index is made when there is none. With a BED dataset all
+- **Regions** entered as text need sorted alignments; an index is created if necessary. With a BED dataset all
   alignments are read, so that they may be in any order.
-- **Expressions** know `mapq`, `flag`, `pos`, `rname`, `qname`, `seq`, `cigar`, tags in square brackets such as `[NM]`,
-  the functions `length(…)`, `min`, `max`, `avg`, comparisons, `&&`, `||` and `!`, and `=~` for regular expressions.
-- Alignments keep their order: BAM of sorted alignments is sorted.
-- The remaining alignments, those that the filters leave out, can be written to a second dataset.
+- **Expressions** support `mapq`, `flag`, `pos`, `rname`, `qname`, `seq`, `cigar`, tags in square brackets such as
+  `[NM]`, the functions `length(…)`, `min`, `max`, `avg`, comparisons, `&&`, `||` and `!`, and `=~` for regular
+  expressions.
+- Alignments keep their order: sorted input gives sorted output.
+- Alignments that the filters exclude can be written to a second dataset.
   ]]></help>
   <expand macro="samtools_citations"/>
 </tool>

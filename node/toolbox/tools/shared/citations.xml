@@ -1,5 +1,5 @@
 <macros>
-  <!-- Whom to cite for tools that need little more than what every Unix system brings. -->
+  <!-- Citations for tools that mainly use standard Unix programs. -->
   <xml name="cite_awk">
     <citations>
       <citation type="bibtex">@book{awk, title = {The AWK Programming Language}, author = {Aho, Alfred V. and Kernighan, Brian W. and Weinberger, Peter J.}, publisher = {Addison-Wesley}, year = {1988}}</citation>

@@ -1,24 +1,24 @@
 <macros>
   <import>reference.xml</import>
 
-  <!-- In tests: no path of the job or of what it reads is in a result. -->
+  <!-- Test assertion: the output contains no path of the job or its inputs. -->
   <xml name="no_paths_of_the_node">
     <not_has_text text="/jobs/"/>
     <not_has_text text="/outputs/"/>
     <not_has_text text="/blobs/"/>
   </xml>
 
-  <!-- Programs that take "additional" threads get what is left beside the main one. -->
+  <!-- Thread count minus the main thread, for programs that take a number of additional threads. -->
   <token name="@ADDTHREADS@"><![CDATA[addthreads=\$(( \${GALAXY_SLOTS:-1} - 1 )) &&]]></token>
 
-  <!-- Memory of one sorting thread: three quarters of the job's, or a quarter when a mapper runs beside it. -->
+  <!-- Memory per sorting thread. Sorting gets three quarters of the job's memory, or a quarter alongside a mapper. -->
   <token name="@SORT_MEMORY@"><![CDATA[sort_memory=\$(( \${GALAXY_MEMORY_MB:-1024} * 3 / 4 / \${GALAXY_SLOTS:-1} )) && if [ \$sort_memory -lt 64 ]; then sort_memory=64; fi &&]]></token>
   <token name="@SORT_MEMORY_BESIDE@"><![CDATA[sort_memory=\$(( \${GALAXY_MEMORY_MB:-3072} / 4 / \${GALAXY_SLOTS:-1} )) && if [ \$sort_memory -lt 64 ]; then sort_memory=64; fi &&]]></token>
 
-  <!-- A pipeline fails when any part of it fails, where the shell knows how. -->
+  <!-- Enables pipefail if the shell supports it. -->
   <token name="@PIPEFAIL@"><![CDATA[if (set -o pipefail) 2>/dev/null; then set -o pipefail; fi &&]]></token>
 
-  <!-- Characters of reference names, regions and samples; none means anything between single quotes. -->
+  <!-- Characters allowed in reference, region and sample names. All are safe within single quotes. -->
   <xml name="region_sanitizer">
     <sanitizer invalid_char="">
       <valid initial="string.letters,string.digits">
@@ -31,7 +31,8 @@
     <validator type="regex" message="Write regions as name, name:from or name:from-to, several with commas.">^([A-Za-z0-9._|+=/*#@%][A-Za-z0-9._:|+=/*#@%, -]*)?$</validator>
   </xml>
 
-  <!-- An expression of bcftools or samtools: any text, quoted for the shell. What would read a file or run a script is refused. -->
+  <!-- A bcftools or samtools expression, quoted for the shell. Expressions that read a file or run a script are
+       rejected. -->
   <xml name="expression_checks">
     <sanitizer>
       <valid initial="string.printable">
@@ -43,7 +44,7 @@
     </sanitizer>
     <validator type="length" max="4000" message="The expression is longer than 4000 characters."/>
     <validator type="regex" negate="true" message="Expressions that read files (@) or run scripts (perl) are not allowed here.">[\s\S]*(@|[Pp][Ee][Rr][Ll])</validator>
-    <validator type="regex" negate="true" message="An expression is one line.">[\s\S]*[\r\n]</validator>
+    <validator type="regex" negate="true" message="The expression must be on one line.">[\s\S]*[\r\n]</validator>
   </xml>
 
   <!-- Reads: one file, two files, or a pair from a collection. -->
@@ -67,7 +68,8 @@
     </conditional>
   </xml>
 
-  <!-- $read_files: links in the working folder, whose names say what they are. $sample: a harmless name of the reads. -->
+  <!-- $read_files: links in the working folder, with names that show their format. $sample: the sanitised name of the
+       reads. -->
   <token name="@LINK_READS@"><![CDATA[
 #set $layout = str($fastq_input.fastq_input_selector)
 #if $layout == 'paired_collection'
@@ -107,15 +109,15 @@ ln -s '$read_set' $read_file &&
         <mapping initial="none"/>
       </sanitizer>
       <validator type="length" min="@NEEDED@" max="200" message="The text must have at least @NEEDED@ and at most 200 characters."/>
-      <validator type="regex" message="Letters, digits, blanks and . _ : + = / - may be used, the dash and the blank not as the first.">^([A-Za-z0-9._:+=/][A-Za-z0-9._:+=/ -]*)?$</validator>
+      <validator type="regex" message="Letters, digits, spaces and . _ : + = / - may be used. Do not start with a dash or a space.">^([A-Za-z0-9._:+=/][A-Za-z0-9._:+=/ -]*)?$</validator>
     </param>
   </xml>
   <xml name="read_groups">
     <conditional name="rg">
-      <param name="rg_selector" type="select" label="Set read group information?" help="Callers of variants tell samples apart by it.">
+      <param name="rg_selector" type="select" label="Set read group information?" help="Variant callers use read groups to distinguish samples.">
         <option value="do_not_set" selected="true">Do not set</option>
         <option value="set_id_auto">Set, with the name of the reads as identifier and sample</option>
-        <option value="set">Set all by hand</option>
+        <option value="set">Set all fields manually</option>
       </param>
       <when value="do_not_set"/>
       <when value="set_id_auto">
@@ -160,7 +162,7 @@ ln -s '$read_set' $read_file &&
 #end if
   ]]></token>
 
-  <!-- Alignments in the working folder under a name, with an index: the one made with the dataset, or a new one. -->
+  <!-- Links alignments into the working folder, with the dataset's index or a newly created one. -->
   <token name="@INDEX_BAM@"><![CDATA[
 ln -s '$alignments' alignments.bam &&
 #if hasattr($alignments.metadata, 'bam_index')
@@ -248,7 +250,7 @@ samtools index -@ \$addthreads alignments.bam &&
     </requirements>
     <version_command>seqtk 2&gt;&amp;1 | sed -n 's/^Version: *//p'</version_command>
   </xml>
-  <!-- What seqtk writes is compressed when what it reads is. -->
+  <!-- Compresses seqtk's output if its input is compressed. -->
   <token name="@GZIP_LIKE_INPUT@"><![CDATA[
 #if $in_file.is_of_type('fastq.gz', 'fastqsanger.gz', 'fasta.gz')
 | gzip -n

@@ -1,9 +1,9 @@
 <macros>
-  <!-- The reference genome of mappers and callers: a dataset, or one that this node holds. The table's column "path" names the
-       FASTA file or, for bwa_mem_indexes and bowtie2_indexes, what the files of the index begin with. -->
+  <!-- The reference genome for mappers and callers: a dataset or a built-in genome. The data table's "path" column is
+       the FASTA file or, for bwa_mem_indexes and bowtie2_indexes, the prefix of the index files. -->
   <xml name="reference_source" token_table="fasta_indexes" token_label="reference genome">
     <conditional name="reference_source">
-      <param name="reference_source_selector" type="select" label="Will you select a @LABEL@ from your history or use a built-in index?" help="Built-in ones are those that the operator of this node has added.">
+      <param name="reference_source_selector" type="select" label="Will you select a @LABEL@ from your history or use a built-in index?" help="Built-in references are installed by the operator of this node.">
         <option value="history" selected="true">Use a genome from history and build its index if needed</option>
         <option value="cached">Use a built-in genome index</option>
         <yield name="options"/>
@@ -24,7 +24,7 @@
     </conditional>
   </xml>
 
-  <!-- reference.fa in the working folder; of a table whose "path" is a FASTA file. -->
+  <!-- Provides reference.fa in the working folder. The data table's "path" must be a FASTA file. -->
   <token name="@LINK_REFERENCE@"><![CDATA[
 #if str($reference_source.reference_source_selector) == 'cached'
 ln -s '${reference_source.ref_file.fields.path}' reference.fa &&

@@ -65,7 +65,7 @@ LC_ALL=C sort -S 200M -t "\$(printf '\t')" ${orders[str($sorting)]} counts.tabul
 **What it does**
 
 Counts how often each value of a column occurs, or each combination of values of several columns. Every line of the
-answer is a count, a tab and the values. Every line counts, including headers and blank lines.
+output is a count, a tab and the values. Every line counts, including headers and blank lines.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

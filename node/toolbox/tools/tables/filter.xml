@@ -15,7 +15,7 @@ $__table_program__ filter '$input' '$out_file1' '$parameters' '$column_types'
   </configfiles>
   <inputs>
     <param name="input" type="data" format="tabular" label="Filter" help="A dataset with columns separated by tabs."/>
-    <param name="cond" type="text" value="c1=='chr22'" label="With following condition" help="Columns are c1, c2, …; texts stand in quotes; a double equal sign compares. See below.">
+    <param name="cond" type="text" value="c1=='chr22'" label="With following condition" help="Columns are c1, c2, … Put text in quotes, and use == to test equality. See below.">
       <sanitizer sanitize="false"/>
       <validator type="empty_field" message="A condition is needed."/>
     </param>
@@ -88,17 +88,17 @@ $__table_program__ filter '$input' '$out_file1' '$parameters' '$column_types'
 
 Keeps the lines of a table for which a condition is true.
 
-- Columns are **c1**, **c2** and so on. A text stands in quotes, single or double.
-- `==` is equal, `!=` is not equal; `<`, `<=`, `>` and `>=` compare sizes. `1 < c2 < 40` is understood.
+- Columns are **c1**, **c2** and so on. Put text in single or double quotes.
+- `==` is equal, `!=` is not equal; `<`, `<=`, `>` and `>=` compare order. `1 < c2 < 40` also works.
 - `and`, `or`, `not` and brackets join conditions.
-- `c1 in ('chr1', 'chr2')` asks for one of several values, `'x' in c3` whether a text is part of another.
-- The condition is a Python expression. It may use `+ - * / // % **`, the methods of text and lists, and these functions:
-  `abs all any bin bool ceil chr divmod exp float floor format hex int len list log log2 log10 map max min oct ord pow range
-  reversed round set sorted sqrt str sum type`.
+- `c1 in ('chr1', 'chr2')` tests for one of several values, `'x' in c3` for a substring.
+- The condition is a Python expression. It may use `+ - * / // % **`, the methods of text and lists, and these
+  functions: `abs all any bin bool ceil chr divmod exp float floor format hex int len list log log2 log10 map max min
+  oct ord pow range reversed round set sorted sqrt str sum type`.
 
 A column has the type that the dataset's attributes show, so `==` needs quotes for a text column and none for a numeric
-one. Lines on which the condition cannot be computed are left out, and the tool counts them. Blank lines and lines that
-begin with `#` are left out too, except for header lines.
+one. Lines on which the condition cannot be computed are omitted, and the tool counts them. Blank lines and lines that
+begin with `#` are omitted too, except for header lines.
 
 **Examples**
 

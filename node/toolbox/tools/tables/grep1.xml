@@ -13,11 +13,11 @@
 #else
   < '$input'
 #end if
-## Exit code 1 only says that no line was selected.
+## Exit code 1 only means that no line was selected.
 LC_ALL=C.UTF-8 grep -a -P $invert -f '$pattern_file' || [ \$? -eq 1 ] ; } > '$out_file1'
   ]]></command>
   <configfiles>
-    <!-- A leading + has nothing to repeat, and users mean the strand by it. -->
+    <!-- A leading + is not a valid quantifier, so treat it as a literal strand sign. -->
     <configfile name="pattern_file">${str(chr(92) if str($pattern).startswith('+') else '')}$pattern</configfile>
   </configfiles>
   <inputs>
@@ -113,7 +113,7 @@ Keeps the lines in which the pattern is found, or those in which it is not.
 
 - **^** and **$** match the beginning and the end of a line
 - **.** matches any character, **[a-z]** one of a range
-- **\*** none or more, **+** one or more, **?** one or none, **{2,5}** two to five of what stands before
+- **\*** zero or more, **+** one or more, **?** zero or one, **{2,5}** two to five of the preceding item
 - **\|** separates alternatives, **\d** is a digit, **\w** a letter, digit or underscore, **\s** white space
 - The rest of Perl's syntax works too: ``\t`` is a tab, and ``(?i)`` ignores case
   ]]></help>

@@ -18,7 +18,7 @@
   <command detect_errors="exit_code"><![CDATA[
 #set $flags = {'num': 'n', 'gennum': 'g', 'alpha': '', 'DESC': 'r', 'ASC': ''}
 : > '$out_file1' &&
-## A plain sh does not report a failure within a pipeline, so the file "complete" does.
+## Plain sh does not report failures within a pipeline, so the marker file "complete" records success.
 {
   LC_ALL=C awk -v header='$header_lines' 'NR <= header || /^\#/ { print >> top; next } \$0 != ""' top='$out_file1' '$input' &&
   : > complete ;
@@ -48,7 +48,7 @@ LC_ALL=C sort -t "\$(printf '\t')" -f
         <expand macro="orders"/>
       </param>
     </repeat>
-    <param name="header_lines" type="integer" value="0" min="0" label="Number of header lines to skip" help="They stay at the top."/>
+    <param name="header_lines" type="integer" value="0" min="0" label="Number of header lines to skip" help="Header lines stay at the top."/>
   </inputs>
   <outputs>
     <data name="out_file1" format_source="input" metadata_source="input"/>
@@ -113,8 +113,8 @@ LC_ALL=C sort -t "\$(printf '\t')" -f
   <help><![CDATA[
 **What it does**
 
-Sorts the lines of a tab-separated dataset by one column or more. The whole line decides between lines that are equal in all of them.
-Lines that begin with # go to the top, and blank lines are left out.
+Sorts the lines of a tab-separated dataset by one column or more. Ties are sorted by the whole line. Lines that begin
+with # go to the top, and blank lines are omitted.
 
 - *Numerical sort* compares whole and decimal numbers
 - *General numeric sort* reads scientific notation too (1e-5)

@@ -71,14 +71,15 @@ $__table_program__ summary '$input' '$out_file1' '$parameters'
 **What it does**
 
 Computes the sum, the mean, the standard deviation of a sample and the quartiles (0 %, 25 %, 50 %, 75 %, 100 %) of a
-column, or of a calculation over several columns. Lines in which there is no number, or `nan`, are left out; the tool says how many. `inf` counts.
+column, or of a calculation over several columns. Lines in which there is no number, or `nan`, are omitted; the tool
+reports how many. `inf` is included.
 
 **Examples**
 
 - `c5` summarizes the fifth column
 - `c3-c2` summarizes the lengths of intervals
-- `log(c5^2)` uses a function. These are known: `abs sign sqrt floor ceiling trunc round signif exp log log2 log10`, and the
-  trigonometric and hyperbolic functions
+- `log(c5^2)` uses a function. Available functions: `abs sign sqrt floor ceiling trunc round signif exp log log2 log10`,
+  and the trigonometric and hyperbolic functions
   ]]></help>
   <expand macro="cite_galaxy"/>
 </tool>

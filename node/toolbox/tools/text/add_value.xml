@@ -76,8 +76,8 @@ awk -v value='$exp' -v iterate='$iterate' '
   <help><![CDATA[
 **What it does**
 
-Adds a column with one value to every line. With *Iterate*, a number rises by one from line to line, and any other value
-is numbered: x-0, x-1, …
+Adds a column with one value to every line. With *Iterate*, a number increases by one from line to line, and any other
+value is numbered: x-0, x-1, …
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

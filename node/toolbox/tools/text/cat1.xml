@@ -85,8 +85,8 @@ sh '$__tool_directory__/concatenate.sh' '$input1'
   <help><![CDATA[
 **What it does**
 
-Writes the datasets one after the other, in the order given, into a new dataset. Nothing is put between them and nothing
-is checked: concatenate only datasets of one kind. Where some are compressed and others are not, the new dataset is packed as the first one is.
+Concatenates datasets in the order given, without separators. Formats are not checked, so use datasets of the same
+format. If their compression differs, the output uses that of the first dataset.
   ]]></help>
   <expand macro="cite_coreutils"/>
 </tool>

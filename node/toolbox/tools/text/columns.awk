@@ -1,4 +1,4 @@
-# The program of Cut and, with casing=up or casing=lo, of Change Case. "columns" is a list such as c1,c3-c5.
+# Implements Cut and, with casing=up or casing=lo, Change Case. "columns" is a list such as c1,c3-c5.
 # As in Galaxy, empty cells at the end of a line count as missing, and column 0 is the last one.
 BEGIN {
   FS = separator

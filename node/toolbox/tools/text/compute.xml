@@ -94,8 +94,8 @@ $__table_program__ compute '$input' '$out_file1' '$parameters' '$column_types'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Computes a Python expression for every row, and appends the result, inserts it, or replaces a column with it. Each further
-expression sees the row as the one before left it. Blank lines and lines that begin with `#` are left out.
+Computes a Python expression for every row, and appends the result, inserts it, or replaces a column with it. Each
+expression works on the result of the previous one. Blank lines and lines that begin with `#` are omitted.
 
 - Columns are **c1**, **c2** and so on. They have the types that the dataset's attributes show.
 - An expression may use `+ - * / // % **`, comparisons, the methods of text and lists, and these functions:

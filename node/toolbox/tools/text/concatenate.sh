@@ -1,5 +1,5 @@
-# Writes files one after the other, all packed as the first is: those that are packed otherwise are packed anew. Packed
-# files that are packed alike are joined as they are, which gzip and bzip2 read as one.
+# Concatenates files, converting each to the compression of the first. Files that already match are appended unchanged,
+# because gzip and bzip2 read concatenated streams as one.
 set -e
 
 packing() {
@@ -17,7 +17,7 @@ for file in "$@"; do
     cat -- "$file"
     continue
   fi
-  # A file between the two programs: so the end of each is seen, in every shell.
+  # Use a temporary file instead of a pipe, so that every shell reports both programs' exit codes.
   plain=$file
   if [ "$found" != none ]; then
     "$found" -dc < "$file" > unpacked.tmp

@@ -130,7 +130,7 @@ LC_ALL=C awk -v columns='$columnList' -v separator='${separators[str($delimiter)
   <help><![CDATA[
 **What it does**
 
-Writes the chosen columns, in the order given, separated by tabs. Lines that begin with # are left out.
+Writes the chosen columns, in the order given, separated by tabs. Lines that begin with # are omitted.
 
 - Columns are named **c1**, **c2** and so on, ranges **c2-c5**
 - A column that a line does not have becomes a dot, and so does an empty cell at the end of a line

@@ -50,8 +50,8 @@ BEGIN { many = split(columns, wanted, ",") }
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes the values of the chosen columns, one behind the other with nothing between them, into a new last column.
-Blank lines and lines that begin with `#` are left out.
+Joins the values of the selected columns, without a separator, into a new last column. Blank lines and lines that begin
+with `#` are omitted.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -71,7 +71,7 @@ paste -d '${delimiters[str($delimiter)]}' -- '$input1' '$input2' > '$out_file1'
   <help><![CDATA[
 **What it does**
 
-Puts the lines of the second dataset behind those of the first, line by line.
+Joins two datasets side by side, line by line.
   ]]></help>
   <expand macro="cite_coreutils"/>
 </tool>

@@ -79,8 +79,8 @@ $__table_program__ random '$input' '$out_file1' '$num_lines'
   <help><![CDATA[
 **What it does**
 
-Chooses lines at random, each at most once, and keeps their order. One seed always gives the same lines, here and on other Galaxy servers.
-Asking for more lines than the dataset has is an error.
+Chooses lines at random, each at most once, and keeps their order. The same seed always gives the same lines, here and
+on other Galaxy servers. Asking for more lines than the dataset has is an error.
   ]]></help>
   <expand macro="cite_galaxy"/>
 </tool>

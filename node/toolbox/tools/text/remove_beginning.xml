@@ -32,7 +32,7 @@ tail -n +${int(str($num_lines)) + 1} -- '$input' > '$out_file1'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Leaves out the given number of lines from the beginning of a dataset and keeps the rest.
+Removes the given number of lines from the beginning of a dataset and keeps the rest.
   ]]></help>
   <expand macro="cite_coreutils"/>
 </tool>

@@ -7,7 +7,7 @@
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
   <command><![CDATA[
-## A workflow gives the number from another step: then this job fails, and can be run again with another.
+## A workflow step can supply an invalid number. The job then fails, and can be rerun with another value.
 if [ '$lineNum' -lt 1 ]; then echo 'Select at least 1 line, not $lineNum.' >&2; exit 1; fi;
 #if $header
 { head -n 1 -- '$input' && tail -n +2 -- '$input' | head -n '$lineNum' ; }

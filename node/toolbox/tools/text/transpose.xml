@@ -47,7 +47,7 @@ LC_ALL=C datamash $strict transpose < '$in_file' > '$out_file'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Turns a table by its diagonal: the first column becomes the first row, the second column the second row, and so on.
+Transposes a table: the first column becomes the first row, the second column the second row, and so on.
   ]]></help>
   <expand macro="cite_datamash"/>
 </tool>

@@ -21,7 +21,7 @@ $__table_program__ trim '$input1' '$out_file1' '$parameters'
       <option value="" selected="true">No</option>
       <option value="-q">Yes</option>
     </param>
-    <param name="ignore" type="select" display="checkboxes" multiple="true" optional="true" label="Ignore lines beginning with these characters" help="They are kept as they are.">
+    <param name="ignore" type="select" display="checkboxes" multiple="true" optional="true" label="Ignore lines beginning with these characters" help="These lines are kept unchanged.">
       <option value="62">&gt;</option>
       <option value="64">@</option>
       <option value="43">+</option>
@@ -85,8 +85,8 @@ $__table_program__ trim '$input1' '$out_file1' '$parameters'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Cuts characters off the beginning or the end of every line, or of one column of it. Positions are counted from 1.
-Blank lines are left out.
+Cuts characters off the beginning or the end of every line, or of one column of it. Positions are counted from 1. Blank
+lines are omitted.
 
 | beginning | end | abcdefg becomes |
 |---|---|---|

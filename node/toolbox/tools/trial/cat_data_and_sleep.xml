@@ -42,6 +42,6 @@ cat -- '$input1' #for $query in $queries# '${query.input2}' #end for# > '$out_fi
       <param name="input1" value="left.tabular" ftype="tabular"/>
     </test>
   </tests>
-  <help>Concatenates datasets and then waits: for trying out what happens while a job runs.</help>
+  <help>Concatenates datasets and then waits. Use it to test what happens while a job runs.</help>
   <expand macro="cite_coreutils"/>
 </tool>

@@ -33,6 +33,6 @@ echo 1 > '$out_file1' && echo 2 > '$out_file2' && sleep '$sleep_time'
       <param name="sleep_time" value="many"/>
     </test>
   </tests>
-  <help>Makes two small datasets of nothing.</help>
+  <help>Creates two small datasets without any input dataset.</help>
   <expand macro="cite_coreutils"/>
 </tool>

@@ -68,6 +68,6 @@ echo 'The bool is not true' && echo 'The bool is very not true' 1>&2 && echo 'Th
       </assert_stderr>
     </test>
   </tests>
-  <help>Writes to both outputs and ends with exit code 0, 2 or 127; only 127 counts as a failure.</help>
+  <help>Writes to both outputs and exits with code 0, 2 or 127; only 127 counts as a failure.</help>
   <expand macro="cite_coreutils"/>
 </tool>

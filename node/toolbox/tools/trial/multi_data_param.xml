@@ -1,5 +1,5 @@
 <tool id="multi_data_param" name="Multiple datasets in two parameters" version="0.1.0" profile="21.05">
-  <description>for trying out parameters that take several</description>
+  <description>for testing parameters that accept several datasets</description>
   <macros>
     <import>../shared/citations.xml</import>
   </macros>

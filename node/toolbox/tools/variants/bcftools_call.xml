@@ -68,7 +68,7 @@ $calls
         <option value="consensus">Consensus caller, the original method (-c)</option>
       </param>
       <when value="multiallelic">
-        <param argument="--prior" type="float" value="0.0011" min="0" max="1" label="Mutation rate" help="A larger one is more sensitive; 0 switches the prior off."/>
+        <param argument="--prior" type="float" value="0.0011" min="0" max="1" label="Mutation rate" help="A larger value is more sensitive; 0 disables the prior."/>
       </when>
       <when value="consensus">
         <param argument="--pval-threshold" type="float" value="0.5" min="0" max="1" label="Accept a variant when the probability of the reference is below this"/>
@@ -100,7 +100,7 @@ $calls
     </conditional>
     <expand macro="targets"/>
     <expand macro="samples"/>
-    <param argument="--samples-file" type="data" format="tabular,txt" optional="true" label="Dataset of samples" help="A name on each line, and a second column for the sex if need be; or a PED file."/>
+    <param argument="--samples-file" type="data" format="tabular,txt" optional="true" label="Dataset of samples" help="One name per line, with an optional second column for the sex, or a PED file."/>
     <param argument="--variants-only" type="boolean" truevalue="--variants-only" falsevalue="" checked="true" label="Output variant sites only"/>
     <param argument="--keep-alts" type="boolean" truevalue="--keep-alts" falsevalue="" label="Keep all possible alternate alleles at variant sites"/>
     <param argument="--keep-masked-ref" type="boolean" truevalue="--keep-masked-ref" falsevalue="" label="Keep sites where the reference is N"/>
@@ -114,7 +114,7 @@ $calls
       <option value="FORMAT/GP">Probabilities of the genotypes (FORMAT/GP)</option>
       <option value="INFO/PV4">P-values of biases (INFO/PV4)</option>
     </param>
-    <param argument="--gvcf" type="integer" optional="true" min="0" label="Write gVCF: join sites without variants of at least this depth" help="Empty: do not. Sites without variants must be in the output."/>
+    <param argument="--gvcf" type="integer" optional="true" min="0" label="Write gVCF: join sites without variants of at least this depth" help="Leave empty to disable. The output must include non-variant sites."/>
     <expand macro="output_type"/>
   </inputs>
   <outputs>
@@ -160,10 +160,10 @@ $calls
   <help format="markdown"><![CDATA[
 **What it does**
 
-Decides from the answer of *bcftools mpileup* where the samples differ from the reference, and which genotype each has.
+Calls variants and genotypes from the output of *bcftools mpileup*.
 
-Choose the ploidy: **1** for phages, viruses and bacteria, **2** for most animals and plants. *Of a human genome* knows the
-sex chromosomes of GRCh37 and GRCh38.
+Choose the ploidy: **1** for phages, viruses and bacteria, **2** for most animals and plants. *Of a human genome*
+accounts for the sex chromosomes of GRCh37 and GRCh38.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

@@ -64,7 +64,7 @@ bcftools consensus --fasta-ref reference.fa
     <conditional name="alleles">
       <param name="selector" type="select" label="Which alleles are applied">
         <option value="alt" selected="true">All alternate alleles, whatever the genotypes</option>
-        <option value="iupac">Ambiguity codes for what differs (--iupac-codes)</option>
+        <option value="iupac">IUPAC ambiguity codes (--iupac-codes)</option>
         <option value="haplotype">By the genotypes of a sample (--haplotype)</option>
       </param>
       <when value="alt"/>
@@ -85,14 +85,14 @@ bcftools consensus --fasta-ref reference.fa
         </param>
       </when>
     </conditional>
-    <param argument="--sample" type="text" optional="true" label="Sample" help="Its variants are applied. Empty: those of all.">
+    <param argument="--sample" type="text" optional="true" label="Sample" help="The sample whose variants are applied. Leave empty to apply all variants.">
       <sanitizer invalid_char="">
         <valid initial="string.letters,string.digits">
           <add value=" ._:+=/-"/>
         </valid>
         <mapping initial="none"/>
       </sanitizer>
-      <validator type="regex" message="Letters, digits, blanks and . _ : + = / - may be used.">^([A-Za-z0-9._+][A-Za-z0-9 ._:+=/-]{0,200})?$</validator>
+      <validator type="regex" message="Letters, digits, spaces and . _ : + = / - may be used.">^([A-Za-z0-9._+][A-Za-z0-9 ._:+=/-]{0,200})?$</validator>
     </param>
     <expand macro="expression"/>
     <param argument="--mask" type="data" format="bed" optional="true" label="Mask these regions" help="A BED dataset."/>
@@ -101,12 +101,12 @@ bcftools consensus --fasta-ref reference.fa
       <option value="lc">Lowercase</option>
       <option value="uc">Uppercase</option>
     </param>
-    <param argument="--absent" type="select" label="Positions that the variants do not mention become">
+    <param argument="--absent" type="select" label="Character for positions absent from the variants">
       <option value="" selected="true">The reference</option>
       <option value="N">N</option>
       <option value="-">-</option>
     </param>
-    <param argument="--missing" type="select" label="Positions with a missing genotype become">
+    <param argument="--missing" type="select" label="Character for positions with a missing genotype">
       <option value="" selected="true">The reference</option>
       <option value="N">N</option>
       <option value="-">-</option>
@@ -133,7 +133,7 @@ bcftools consensus --fasta-ref reference.fa
         </valid>
         <mapping initial="none"/>
       </sanitizer>
-      <validator type="regex" message="Letters, digits, dots, dashes and underscores, the dash not as the first.">^([A-Za-z0-9._][A-Za-z0-9._-]{0,99})?$</validator>
+      <validator type="regex" message="Use letters, digits, dots, dashes and underscores. Do not start with a dash.">^([A-Za-z0-9._][A-Za-z0-9._-]{0,99})?$</validator>
     </param>
     <param argument="--chain" type="boolean" truevalue="true" falsevalue="false" label="Write a chain file for liftover"/>
   </inputs>
@@ -196,11 +196,11 @@ bcftools consensus --fasta-ref reference.fa
 **What it does**
 
 Writes the reference with the variants applied: the sequence of the sample. Filter the variants first, or use an
-expression; what is called with little confidence would be applied too.
+expression; otherwise low-confidence calls are applied too.
 
-**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the samples
-(`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Texts stand in
-double quotes. Expressions that would read a file or run a script are refused.
+**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the
+samples (`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Put
+text in double quotes. Expressions that would read a file or run a script are rejected.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

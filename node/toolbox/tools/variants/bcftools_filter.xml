@@ -43,7 +43,7 @@ mv result '$output_file'
       <param name="selector" argument="--soft-filter" type="select" label="Sites that fail">
         <option value="remove" selected="true">are removed</option>
         <option value="name">get a name in the FILTER column</option>
-        <option value="unique">get a name that is made up in the FILTER column</option>
+        <option value="unique">get a generated name in the FILTER column</option>
       </param>
       <when value="remove"/>
       <when value="name">
@@ -59,12 +59,12 @@ mv result '$output_file'
       </when>
       <when value="unique"/>
     </conditional>
-    <param argument="--mode" type="select" multiple="true" optional="true" display="checkboxes" label="What happens to the FILTER column">
-      <option value="+">Names are added to those that are there</option>
+    <param argument="--mode" type="select" multiple="true" optional="true" display="checkboxes" label="How to update the FILTER column">
+      <option value="+">Append to existing filter names</option>
       <option value="x">Sites that pass become PASS</option>
     </param>
-    <param argument="--SnpGap" type="integer" optional="true" min="0" label="Filter SNPs that are this near to an indel"/>
-    <param argument="--IndelGap" type="integer" optional="true" min="0" label="Filter indels that are this near to each other" help="One of a cluster passes."/>
+    <param argument="--SnpGap" type="integer" optional="true" min="0" label="Filter SNPs within this distance of an indel"/>
+    <param argument="--IndelGap" type="integer" optional="true" min="0" label="Filter indels within this distance of each other" help="One indel of each cluster passes."/>
     <param argument="--set-GTs" type="select" label="Genotypes of samples that fail">
       <option value="" selected="true">stay as they are</option>
       <option value=".">become missing</option>
@@ -124,12 +124,12 @@ mv result '$output_file'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Filters variants by an expression, and by how near they are to indels. Sites that fail are removed, or get a name in the
+Filters variants by an expression, and by their distance from indels. Sites that fail are removed, or marked in the
 FILTER column.
 
-**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the samples
-(`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Texts stand in
-double quotes. Expressions that would read a file or run a script are refused.
+**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the
+samples (`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Put
+text in double quotes. Expressions that would read a file or run a script are rejected.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

@@ -2,8 +2,8 @@
   <xml name="vcf_input" token_name="input_file" token_label="VCF/BCF data">
     <param name="@NAME@" type="data" format="vcf,vcf_bgzip,vcf.gz,bcf" label="@LABEL@"/>
   </xml>
-  <!-- $calls: a link in the working folder. bcftools writes its command line into what it makes, and a path of this node
-       would be nobody else's business. Hence also "result", which is moved. -->
+  <!-- $calls is a link in the working folder. bcftools records its command line in its output, which must not reveal
+       this node's paths. For the same reason, the output is written to "result" and then moved. -->
   <token name="@LINK_CALLS@"><![CDATA[
 #if $input_file.is_of_type('bcf')
   #set $calls = 'calls.bcf'
@@ -36,12 +36,12 @@ ln -s '$input_file' $calls &&
     <conditional name="targets">
       <param name="selector" type="select" label="Restrict to regions">
         <option value="no" selected="true">No</option>
-        <option value="text">Regions that are written here</option>
+        <option value="text">Enter regions manually</option>
         <option value="bed">Regions of a BED dataset</option>
       </param>
       <when value="no"/>
       <when value="text">
-        <param name="regions" type="text" label="Regions" help="For instance chr1 or chr2:1000-2000; several with commas.">
+        <param name="regions" type="text" label="Regions" help="For instance chr1 or chr2:1000-2000; separate regions with commas.">
           <expand macro="region_sanitizer"/>
           <validator type="empty_field" message="A region is needed."/>
           <expand macro="region_validator"/>
@@ -100,7 +100,7 @@ ln -s '$samples_file' samples.txt &&
 --exclude='${select.expression}'
 #end if
   ]]></token>
-  <xml name="samples" token_label="Samples" token_help="Names with commas between. With ^ before the first: all but these. Empty: all samples.">
+  <xml name="samples" token_label="Samples" token_help="Comma-separated names. Start with ^ to exclude them. Leave empty for all samples.">
     <param name="samples" argument="--samples" type="text" optional="true" label="@LABEL@" help="@HELP@">
       <sanitizer invalid_char="">
         <valid initial="string.letters,string.digits">
@@ -108,7 +108,7 @@ ln -s '$samples_file' samples.txt &&
         </valid>
         <mapping initial="none"/>
       </sanitizer>
-      <validator type="regex" message="Names of samples with commas between.">^(\^?[A-Za-z0-9._+][A-Za-z0-9._:+=/, -]*)?$</validator>
+      <validator type="regex" message="Enter sample names separated by commas.">^(\^?[A-Za-z0-9._+][A-Za-z0-9._:+=/, -]*)?$</validator>
     </param>
   </xml>
   <xml name="optional_reference" token_help="">
@@ -132,8 +132,8 @@ ln -s '$reference' reference.fa &&
     <option value="other">Others</option>
   </xml>
   <xml name="multiallelic_type">
-    <param name="type" type="select" label="Of which variants">
-      <option value="both" selected="true">SNPs and indels, each by themselves</option>
+    <param name="type" type="select" label="Variant types">
+      <option value="both" selected="true">SNPs and indels, separately</option>
       <option value="snps">SNPs</option>
       <option value="indels">Indels</option>
       <option value="any">All, together</option>

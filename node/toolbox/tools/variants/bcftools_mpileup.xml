@@ -57,10 +57,10 @@ $q.baq --adjust-MQ $q.adjust_MQ --min-MQ $q.min_MQ --min-BQ $q.min_BQ --max-BQ $
 mv result '$output_file'
   ]]></command>
   <inputs>
-    <param name="input_bam" type="data" format="bam,cram" multiple="true" min="1" label="Alignments" help="Sorted by position. Read groups say which sample a read belongs to."/>
+    <param name="input_bam" type="data" format="bam,cram" multiple="true" min="1" label="Alignments" help="Sorted by position. Read groups identify which sample a read belongs to."/>
     <expand macro="reference_source"/>
     <expand macro="targets"/>
-    <param name="max_depth" argument="--max-depth" type="integer" value="250" min="1" label="Maximum depth per file" help="At each position, further reads are left out."/>
+    <param name="max_depth" argument="--max-depth" type="integer" value="250" min="1" label="Maximum depth per file" help="At each position, further reads are omitted."/>
     <param argument="--count-orphans" type="boolean" truevalue="--count-orphans" falsevalue="" label="Do not discard anomalous read pairs"/>
     <param argument="--ignore-overlaps" type="boolean" truevalue="--ignore-overlaps" falsevalue="" label="Count overlaps of the reads of a pair twice"/>
     <param argument="--ignore-RG" type="boolean" truevalue="--ignore-RG" falsevalue="" label="Ignore read groups: one dataset is one sample"/>
@@ -70,20 +70,20 @@ mv result '$output_file'
       <option value="illumina">Illumina (the defaults)</option>
       <option value="ont">Oxford Nanopore</option>
       <option value="pacbio-ccs">PacBio CCS</option>
-      <option value="1.12">As version 1.12 had it</option>
+      <option value="1.12">Defaults of version 1.12</option>
     </param>
     <section name="quality" title="Qualities">
       <param name="baq" type="select" label="Base alignment quality (BAQ)">
         <option value="" selected="true">Where there are indels nearby</option>
         <option value="--full-BAQ">Everywhere (--full-BAQ)</option>
-        <option value="--redo-BAQ">Computed anew (--redo-BAQ)</option>
-        <option value="--no-BAQ">Not at all (--no-BAQ)</option>
+        <option value="--redo-BAQ">Recompute (--redo-BAQ)</option>
+        <option value="--no-BAQ">Disable (--no-BAQ)</option>
       </param>
       <param argument="--adjust-MQ" type="integer" value="0" min="0" label="Coefficient for downgrading the mapping quality of reads with many mismatches" help="0: off; 50 is recommended for BWA."/>
       <param argument="--min-MQ" type="integer" value="0" min="0" label="Minimum mapping quality"/>
       <param argument="--min-BQ" type="integer" value="1" min="0" label="Minimum quality of bases"/>
-      <param argument="--max-BQ" type="integer" value="60" min="1" label="Maximum quality of bases" help="Higher ones are lowered to it."/>
-      <param argument="--delta-BQ" type="integer" value="30" min="0" label="How far a quality may be above that of its neighbours"/>
+      <param argument="--max-BQ" type="integer" value="60" min="1" label="Maximum quality of bases" help="Higher qualities are capped at this value."/>
+      <param argument="--delta-BQ" type="integer" value="30" min="0" label="Maximum excess of a base's quality over its neighbours"/>
     </section>
     <conditional name="indels">
       <param name="selector" type="select" label="Indels">
@@ -94,13 +94,13 @@ mv result '$output_file'
       <when value="default"/>
       <when value="skip"/>
       <when value="set">
-        <param argument="--ext-prob" type="integer" value="20" min="0" label="Quality of extending a gap by error"/>
-        <param argument="--open-prob" type="integer" value="40" min="0" label="Quality of opening a gap by error"/>
+        <param argument="--ext-prob" type="integer" value="20" min="0" label="Phred-scaled gap extension error probability"/>
+        <param argument="--open-prob" type="integer" value="40" min="0" label="Phred-scaled gap opening error probability"/>
         <param argument="--gap-frac" type="float" value="0.05" min="0" max="1" label="Minimum fraction of reads with a gap"/>
         <param argument="--tandem-qual" type="integer" value="500" min="0" label="Coefficient for errors in homopolymers"/>
         <param argument="--max-idepth" type="integer" value="250" min="1" label="Maximum depth"/>
         <param argument="--min-ireads" type="integer" value="2" min="1" label="Minimum number of reads with a gap"/>
-        <param argument="--per-sample-mF" type="boolean" truevalue="--per-sample-mF" falsevalue="" label="These two hold for each sample"/>
+        <param argument="--per-sample-mF" type="boolean" truevalue="--per-sample-mF" falsevalue="" label="Apply the minimum number and fraction per sample"/>
         <param argument="--platforms" type="select" multiple="true" optional="true" label="Only from reads of these platforms">
           <option value="ILLUMINA">ILLUMINA</option>
           <option value="ONT">ONT</option>
@@ -178,10 +178,10 @@ mv result '$output_file'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Looks at all reads over each position and computes how likely each genotype is. The answer is made for
-*bcftools call*, which decides where there are variants.
+Computes genotype likelihoods from the reads that cover each position. Use the output with *bcftools call* to call
+variants.
 
-Alignments must be sorted by position. Samples are told apart by read groups; without them each dataset is a sample.
+Alignments must be sorted by position. Samples are distinguished by read groups; without them each dataset is a sample.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

@@ -77,7 +77,7 @@ mv result '$output_file'
       </when>
     </conditional>
     <param argument="--do-not-normalize" type="boolean" truevalue="--do-not-normalize" falsevalue="" label="Do not normalize indels"/>
-    <param argument="--site-win" type="integer" value="1000" min="1" label="How far records may move" help="Size of the buffer that sorts them."/>
+    <param argument="--site-win" type="integer" value="1000" min="1" label="Maximum distance that a record may move" help="Size of the sorting buffer."/>
     <expand macro="targets"/>
     <expand macro="output_type"/>
   </inputs>
@@ -141,8 +141,8 @@ mv result '$output_file'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes variants in one way, so that they can be compared: indels as far to the left and as short as possible, multiallelic
-sites split or joined, duplicates removed. The REF alleles are compared with the reference.
+Normalizes variants so that they can be compared: left-aligns and trims indels, splits or joins multiallelic sites, and
+removes duplicates. REF alleles are checked against the reference.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

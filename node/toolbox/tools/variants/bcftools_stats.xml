@@ -59,7 +59,7 @@ $calls
     <expand macro="samples" label="Statistics of these samples"/>
     <expand macro="targets"/>
     <expand macro="expression"/>
-    <expand macro="optional_reference" help="Says in which context indels stand."/>
+    <expand macro="optional_reference" help="Used to determine the sequence context of indels."/>
     <param argument="--collapse" type="select" label="Treat as identical when comparing">
       <option value="none" selected="true">Records with the same alleles</option>
       <option value="snps">SNP records, whatever their alleles</option>
@@ -69,7 +69,7 @@ $calls
       <option value="all">All records of one position</option>
     </param>
     <param name="first_allele_only" argument="--1st-allele-only" type="boolean" truevalue="--1st-allele-only" falsevalue="" label="Only the first allele at multiallelic sites"/>
-    <param argument="--split-by-ID" type="boolean" truevalue="--split-by-ID" falsevalue="" label="Sites with an ID apart from those without"/>
+    <param argument="--split-by-ID" type="boolean" truevalue="--split-by-ID" falsevalue="" label="Separate statistics for sites with and without an ID"/>
     <param argument="--verbose" type="boolean" truevalue="--verbose" falsevalue="" label="Details for each site and sample"/>
     <param argument="--apply-filters" type="text" optional="true" label="Require one of these in the FILTER column" help="For instance PASS.">
       <sanitizer invalid_char="">
@@ -78,16 +78,16 @@ $calls
         </valid>
         <mapping initial="none"/>
       </sanitizer>
-      <validator type="regex" message="Names of filters with commas between.">^([A-Za-z0-9._][A-Za-z0-9._,-]{0,499})?$</validator>
+      <validator type="regex" message="Enter filter names separated by commas.">^([A-Za-z0-9._][A-Za-z0-9._,-]{0,499})?$</validator>
     </param>
-    <param argument="--af-bins" type="text" optional="true" label="Bins of allele frequencies" help="Numbers with commas between, such as 0.1,0.5,1">
+    <param argument="--af-bins" type="text" optional="true" label="Bins of allele frequencies" help="Numbers separated by commas, such as 0.1,0.5,1">
       <sanitizer invalid_char="">
         <valid initial="string.digits">
           <add value=".,"/>
         </valid>
         <mapping initial="none"/>
       </sanitizer>
-      <validator type="regex" message="Numbers with commas between.">^([0-9.]+(,[0-9.]+)*)?$</validator>
+      <validator type="regex" message="Enter numbers separated by commas.">^([0-9.]+(,[0-9.]+)*)?$</validator>
     </param>
     <section name="depth" title="Distribution of depths">
       <param name="min" type="integer" value="0" min="0" label="Minimum"/>
@@ -135,12 +135,12 @@ $calls
   <help format="markdown"><![CDATA[
 **What it does**
 
-Counts variants: of each kind, substitutions, lengths of indels, depths, qualities, transitions against transversions.
-With a second dataset it counts what is in both, and in each of them alone.
+Reports statistics on variant types, substitutions, indel lengths, depths, qualities, and transitions and transversions.
+With a second dataset, it reports shared and unique variants separately.
 
-**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the samples
-(`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Texts stand in
-double quotes. Expressions that would read a file or run a script are refused.
+**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the
+samples (`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Put
+text in double quotes. Expressions that would read a file or run a script are rejected.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>

@@ -57,23 +57,23 @@ mv result '$output_file'
     <section name="subset" title="Subset options">
       <param argument="--trim-alt-alleles" type="boolean" truevalue="--trim-alt-alleles" falsevalue="" label="Trim alternate alleles that no genotype of the subset has"/>
       <param argument="--no-update" type="boolean" truevalue="--no-update" falsevalue="" label="Do not recalculate INFO/AC and INFO/AN for the subset"/>
-      <param argument="--force-samples" type="boolean" truevalue="--force-samples" falsevalue="" label="Only warn about samples that are not there"/>
+      <param argument="--force-samples" type="boolean" truevalue="--force-samples" falsevalue="" label="Only warn about unknown samples"/>
     </section>
     <section name="filters" title="Filter options">
       <param argument="--types" type="select" multiple="true" optional="true" label="Only these types of variants">
         <expand macro="types"/>
       </param>
-      <param argument="--exclude-types" type="select" multiple="true" optional="true" label="Not these types of variants">
+      <param argument="--exclude-types" type="select" multiple="true" optional="true" label="Exclude these types of variants">
         <expand macro="types"/>
       </param>
-      <param argument="--apply-filters" type="text" optional="true" label="Require one of these in the FILTER column" help="For instance PASS or PASS,. with commas between.">
+      <param argument="--apply-filters" type="text" optional="true" label="Require one of these in the FILTER column" help="A comma-separated list, for instance PASS or PASS,.">
         <sanitizer invalid_char="">
           <valid initial="string.letters,string.digits">
             <add value="._,-"/>
           </valid>
           <mapping initial="none"/>
         </sanitizer>
-        <validator type="regex" message="Names of filters with commas between.">^([A-Za-z0-9._][A-Za-z0-9._,-]{0,499})?$</validator>
+        <validator type="regex" message="Enter filter names separated by commas.">^([A-Za-z0-9._][A-Za-z0-9._,-]{0,499})?$</validator>
       </param>
       <param argument="--min-alleles" type="integer" optional="true" min="1" label="Minimum number of alleles"/>
       <param argument="--max-alleles" type="integer" optional="true" min="1" label="Maximum number of alleles"/>
@@ -105,7 +105,7 @@ mv result '$output_file'
         <option value="--uncalled">Only these</option>
         <option value="--exclude-uncalled">Not these</option>
       </param>
-      <param name="private" type="select" label="Alleles that only the chosen samples have" help="Needs a choice of samples.">
+      <param name="private" type="select" label="Alleles that only the chosen samples have" help="Requires a selection of samples.">
         <option value="" selected="true">All sites</option>
         <option value="--private">Only sites with such alleles</option>
         <option value="--exclude-private">Only sites without</option>
@@ -188,12 +188,12 @@ mv result '$output_file'
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes the variants that are asked for in the format that is asked for: by region, by sample, by type, number of alleles,
-frequency, FILTER, genotype, or by an expression.
+Converts between VCF and BCF, and filters variants by region, sample, type, number of alleles, frequency, FILTER,
+genotype or expression.
 
-**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the samples
-(`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Texts stand in
-double quotes. Expressions that would read a file or run a script are refused.
+**Expressions** compare columns (`QUAL`, `POS`, `TYPE`, `FILTER`), INFO fields (`INFO/DP`, or `DP`) and fields of the
+samples (`FMT/DP`, `GT`) with `<`, `<=`, `>`, `>=`, `=`, `!=`, `~` for regular expressions, `&&`, `||` and brackets. Put
+text in double quotes. Expressions that would read a file or run a script are rejected.
   ]]></help>
   <expand macro="bcftools_citations"/>
 </tool>
