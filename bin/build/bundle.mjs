@@ -58,8 +58,8 @@ const { output } = await bundle.write({
 await bundle.close();
 writeFileSync(join(folder, 'LICENSES.txt'), collectLicenses(output));
 copyFileSync(join(root, 'bin/build/code-cache.mjs'), join(folder, 'code-cache.mjs'));
-const { CACHES, writeCache } = await import(join(folder, 'code-cache.mjs'));
-rmSync(dirname(CACHES), { recursive: true, force: true });
+const { CODE_CACHE_FOLDER, writeCache } = await import(join(folder, 'code-cache.mjs'));
+rmSync(dirname(CODE_CACHE_FOLDER), { recursive: true, force: true });
 for (const { name, fileName, isEntry, code } of output) {
   // Rewrite spreads after bundling. A plugin would run before the bundler's last pass, which undoes the rewrite.
   writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));

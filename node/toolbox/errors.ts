@@ -13,7 +13,7 @@ export const toolErrors = defineErrors('toolbox', {
   expression: {
     kind: 'bad-request',
     say: 'The expression at {file}, line {line}, cannot be evaluated: {reason}.',
-    mend: 'Check the tool parameters. If they are correct, fix the tool definition (docs/reference/wrappers.md, user tools).',
+    mend: 'Check the tool parameters. If they are correct, fix the tool definition (docs/tools/user-tools.md).',
   },
   'expression-failed': { kind: 'bad-request', say: '{tool} failed: {reason}.', mend: 'Check the inputs of the job.' },
   'expressions-busy': {
@@ -129,17 +129,17 @@ export const toolErrors = defineErrors('toolbox', {
   programs: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {missing} is not installed.',
-    mend: 'Ask the administrator to install the software, or to set tools.environment or tools.container (docs/reference/wrappers.md).',
+    mend: 'Ask the administrator to install the software, or to set tools.environment or tools.container (docs/tools/dependencies.md).',
   },
   interactive: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {reason}.',
-    mend: 'Ask the administrator to set up interactive tools (docs/reference/wrappers.md, interactive tools).',
+    mend: 'Ask the administrator to set up interactive tools (docs/tools/interactive.md).',
   },
   unconfined: {
     kind: 'bad-request',
     say: 'The tool {tool} must run in a sandbox, and none is available on this node.',
-    mend: 'Ask the administrator to install bubblewrap (the program bwrap), or to configure tools.container (docs/reference/wrappers.md).',
+    mend: 'Ask the administrator to install bubblewrap (the program bwrap), or to configure tools.container (docs/tools/user-tools.md).',
   },
   image: {
     kind: 'bad-request',

@@ -118,7 +118,7 @@ export function formatToolShowReport(tool: ToolShowReport): string[] {
   for (const reason of tool.reasons ?? []) lines.push(`  ${reason}`);
   if (tool.missing.length > 0) {
     lines.push(
-      '  Install what is missing, or configure tools.environment or tools.container (docs/reference/wrappers.md).',
+      '  Install what is missing, or configure tools.environment or tools.container (docs/tools/dependencies.md).',
     );
   }
   if (tool.notes.length > 0) lines.push('Wrapper features that this node ignores');

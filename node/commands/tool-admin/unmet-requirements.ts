@@ -27,7 +27,7 @@ export function findUnmetRequirements(
     const lacks = programs.lacks(tool);
     if (lacks !== undefined) {
       const byHand =
-        'Install it so that it is on PATH, or set tools.environment or tools.container (docs/reference/wrappers.md).';
+        'Install it so that it is on PATH, or set tools.environment or tools.container (docs/tools/dependencies.md).';
       const hint = tool.repository
         ? `${byHand} With --programs, \`galaxy-node tool install\` gets it from conda.`
         : byHand;

@@ -183,7 +183,7 @@ export function formatMissingDependencies(missing: Partial<WorkflowReadiness>): 
     ...missingPrograms.map(({ tool, reason }) => `Still missing for ${tool}: ${reason}.`),
     ...(missingPrograms.length > 0
       ? [
-          '  `galaxy-node workflow install FILE` installs programs from tools.condaChannels; docs/reference/wrappers.md has other ways.',
+          '  `galaxy-node workflow install FILE` installs programs from tools.condaChannels; docs/tools/dependencies.md has other ways.',
         ]
       : []),
     ...data.flatMap(({ table, value, command }) => [
