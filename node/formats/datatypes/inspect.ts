@@ -122,8 +122,9 @@ function binaryPeek({ extension }: DatatypeLineage): string {
 }
 
 function blurbOf(base: string, is: (type: string) => boolean, counts: LineCounts): string {
-  if (is('fasta')) return formatCount(counts.headers, 'sequence');
-  if (is('fastq')) return formatCount(Math.floor((counts.lines - counts.blanks) / 4), 'sequence');
+  // Galaxy's blurb says "sequences" even for one.
+  if (is('fasta')) return `${groupDigits(counts.headers)} sequences`;
+  if (is('fastq')) return `${groupDigits(Math.floor((counts.lines - counts.blanks) / 4))} sequences`;
   if (base === 'html') return 'HTML file';
   if (base === 'json') return 'JavaScript Object Notation (JSON)';
   if (base === 'xml') return 'XML data';
@@ -136,8 +137,12 @@ function blurbOf(base: string, is: (type: string) => boolean, counts: LineCounts
   return is('tabular') && counts.comments > 0 ? `${unit}, ${formatCount(counts.comments, 'comment')}` : unit;
 }
 
+function groupDigits(count: number): string {
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+}
+
 function formatCount(count: number, noun: string): string {
-  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${noun}${count === 1 ? '' : 's'}`;
+  return `${groupDigits(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Returns the first lines as plain text. The API layer renders them as HTML. */
