@@ -24,6 +24,7 @@ import type { SpreadsheetCell } from './data/workbooks/xlsx-reader.js';
 import { type IndexableOutput, OutputIndexer, type OutputIndexerOptions } from './jobs/outputs/index-files.js';
 import { type StoredOutput, toContentFiles } from './jobs/outputs/outcome.js';
 import type { LocalProcessHandle } from './jobs/runners/local.js';
+import { createParameterFinder } from './toolbox/parameters/finder.js';
 import type { ToolParameter } from './toolbox/tool.js';
 import { getStepConnections, type Invocation } from './workflows/invocations/progress.js';
 import {
@@ -31,7 +32,6 @@ import {
   getSubworkflowRunLevels,
   type SubcollectionTypeLookup,
 } from './workflows/invocations/subcollections.js';
-import { createParameterFinder } from './workflows/step-parameters.js';
 
 /** Returns the blob id of a dataset's primary file. */
 export function primaryBlob(content: Pick<DatasetContent, 'files'> | undefined): string | undefined {

@@ -6,13 +6,14 @@
 
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
+import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { isInputStepType } from './check.js';
 import type { StepType, WorkflowDefinition, WorkflowStep } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
 import { buildInputStepForm } from './input-form.js';
-import { createParameterFinder, findUnmatchedValues } from './step-parameters.js';
+import { findUnmatchedValues } from './step-parameters.js';
 import { findSubstituteTool } from './substitute-tools.js';
 import { buildToolStepForm, type StepInput } from './tool-form.js';
 

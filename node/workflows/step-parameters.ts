@@ -1,17 +1,8 @@
 /** Matches the values and connections of a workflow step with the parameters of a tool. Pure. */
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import type { LoadedParameter } from '../toolbox/loaded.js';
-import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
-import { checkParameterValue } from '../toolbox/parameters/parameter-value.js';
-import {
-  findActiveCaseIndex,
-  getSubmittedGroup,
-  getSubmittedValue,
-  indexSubmittedInputs,
-  type SubmittedInputs,
-} from '../toolbox/parameters/parameters.js';
-import type { ToolParameter } from '../toolbox/tool.js';
+import { isObject } from '../toolbox/parameters/data-reference.js';
+import { decodeStoredGroup, type ParameterFinder } from '../toolbox/parameters/finder.js';
 import { ORDER_ONLY_CONNECTION, type WorkflowStep } from './definition.js';
 
 /** Matches the bookkeeping keys that Galaxy stores among a step's parameters. */
@@ -27,56 +18,13 @@ export function isEmptyValue(value: JsonValue): boolean {
   return value === null || value === '' || isPlaceholder(value) || (Array.isArray(value) && value.length === 0);
 }
 
-/** Finds the parameters at a path such as `queries_0|input2`. */
-export type ParameterFinder = (path: string) => ToolParameter[];
-
-/**
- * Creates a lookup of tool parameters by path. It follows the case that `state` selects in each conditional. If the
- * selection is unknown it searches all cases, so it can return several parameters.
- */
-export function createParameterFinder(inputs: readonly ToolParameter[], state?: JsonObject): ParameterFinder {
-  const given = state && indexSubmittedInputs(state);
-  return (path) => find(inputs, path.split('|'), given);
-}
-
-function find(
-  inputs: readonly ToolParameter[],
-  names: readonly string[],
-  given: SubmittedInputs | undefined,
-): ToolParameter[] {
-  const [name = '', ...rest] = names;
-  const [, repeat, index] = /^(.+)_(\d{1,4})$/.exec(name) ?? [];
-  return inputs.flatMap((parameter) => {
-    const isInstance = parameter.type === 'repeat' && parameter.name === repeat;
-    if (parameter.name !== name && !isInstance) return [];
-    if (rest.length === 0) return [parameter];
-    if (parameter.type === 'repeat' && !isInstance) return [];
-    const stored = decoded(given && getSubmittedValue(given, parameter.name));
-    const inner = given && getSubmittedGroup(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
-    return find(childrenOf(parameter, inner), rest, inner);
-  });
-}
-
-function childrenOf(group: ToolParameter, given: SubmittedInputs | undefined): ToolParameter[] {
-  const { test, cases = [], inputs = [] } = group;
-  if (test === undefined) return inputs;
-  const checked = given && checkParameterValue(test as LoadedParameter, getSubmittedValue(given, test.name));
-  if (checked === undefined || 'wrong' in checked) return [test, ...cases.flatMap((one) => one.inputs)];
-  return [test, ...(cases[findActiveCaseIndex(group as LoadedParameter, checked.value) ?? -1]?.inputs ?? [])];
-}
-
-/** Decodes a parameter group that an old file stored as JSON text. */
-function decoded(value: JsonValue | undefined): JsonValue | undefined {
-  return typeof value === 'string' ? (parseJson(value) ?? value) : value;
-}
-
 /** Returns the paths of the non-empty values that match no tool parameter. */
 export function findUnmatchedValues(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
   return Object.entries(values).flatMap(([name, value]) => {
     const path = prefix + name;
     if (BOOKKEEPING.test(path) || isEmptyValue(value)) return [];
     if (finder(path).some(({ type }) => !['section', 'repeat', 'conditional'].includes(type))) return [];
-    const group = decoded(value);
+    const group = decodeStoredGroup(value);
     if (isObject(group)) return findUnmatchedValues(group, finder, `${path}|`);
     if (!Array.isArray(group) || !group.every(isObject)) return [path];
     return group.flatMap((instance, index) => findUnmatchedValues(instance, finder, `${path}_${index}|`));

@@ -3,10 +3,11 @@
  * keep the substitute if it accepts all their values and connections; no other step gets one (decision 064). No I/O.
  */
 
+import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { flattenWorkflowSteps, type StepTool, type WorkflowDefinition } from './definition.js';
-import { createParameterFinder, findUnmatchedConnections, findUnmatchedValues } from './step-parameters.js';
+import { findUnmatchedConnections, findUnmatchedValues } from './step-parameters.js';
 
 /**
  * Matches the bundled wrappers of external programs. They share ids with Tool Shed tools, but have different

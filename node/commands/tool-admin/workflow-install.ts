@@ -5,6 +5,7 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createDataTables, type DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { followStatePath } from '../../toolbox/parameters/scope.js';
 import type { Installer, RepositoryInstallRequest } from '../../toolbox/shed/installer.js';
 import {
@@ -22,7 +23,6 @@ import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from
 import { buildStateWithoutData } from '../../workflows/invocations/step-state.js';
 import { findMissingToolVersion } from '../../workflows/missing.js';
 import { resolveStepTool } from '../../workflows/step-model.js';
-import { createParameterFinder } from '../../workflows/step-parameters.js';
 import {
   getDataTableLocations,
   installRepositories,

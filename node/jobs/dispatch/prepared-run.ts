@@ -10,6 +10,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
+import { createParameterFinder, formatParameterName } from '../../toolbox/parameters/finder.js';
 import { migrateJobParameters, migrateOutputName } from '../../toolbox/parameters/former.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -154,7 +155,11 @@ export async function prepareRun(
   const unrelated =
     errors.length > 0 ? toolbox.expand?.(tool, expanded.state, maskDatasetContents(context)).errors : {};
   const invalid = errors.find(([path]) => unrelated?.[path] === undefined);
-  if (invalid) throw new Error(`The input data is not valid for the parameter ${invalid[0]}. ${invalid[1]}`);
+  if (invalid) {
+    const [path, reason] = invalid;
+    const [parameter] = createParameterFinder(tool.inputs, expanded.state)(path);
+    throw new Error(`The input data is not valid for the parameter ${formatParameterName(path, parameter)}. ${reason}`);
+  }
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const recordedNames = new Map(Object.keys(job.outputs).map((name) => [migrateOutputName(tool, name), name]));

@@ -3,8 +3,10 @@
  * refactoring actions of that kind. They change the steps of a .ga file in place, and report each value or connection
  * that is dropped.
  */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { getSubworkflowInputs, getSubworkflowOutputs } from '../check.js';
 import { ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js';
@@ -12,7 +14,7 @@ import { workflowErrors } from '../errors.js';
 import { parseStepToolState } from '../ga.js';
 import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';
 import { resolveStepTool, type StepModelDeps } from '../step-model.js';
-import { createParameterFinder, findUnmatchedValues, isControlInput, isPlaceholder } from '../step-parameters.js';
+import { findUnmatchedValues, isControlInput, isPlaceholder } from '../step-parameters.js';
 import { buildToolStepForm } from '../tool-form.js';
 
 /** The type of workflow input that can feed each type of tool parameter. */

@@ -8,13 +8,14 @@ import type { ImplicitCollection, JobSubmission } from '../../jobs/job.js';
 import { maskDatasetContents } from '../../jobs/submit/tool-context.js';
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
+import { createParameterFinder, formatParameterName, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { countMapOverLevels } from '../../toolbox/parameters/map-over.js';
 import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
 import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
-import { createParameterFinder, isControlInput, type ParameterFinder } from '../step-parameters.js';
+import { isControlInput } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
 import { type MappedJobInput, type MappedJobSlice, mapStepOverCollections } from './mapping.js';
 import { type Invocation, resolveInputStepValue } from './progress.js';
@@ -258,8 +259,7 @@ export class StepPlanner {
     const element = [...(slice?.inputs.values() ?? [])].flat().find(({ identifier }) => identifier)?.identifier;
     const reasons = Object.entries(errors).map(([path, reason]) => {
       const [parameter] = createParameterFinder(this.tool.inputs, this.step.state)(path);
-      const hasLabel = parameter?.label && parameter.label !== parameter.name;
-      return `${hasLabel ? `"${parameter?.label}" (${path})` : path}: ${reason}`;
+      return `${formatParameterName(path, parameter)}: ${reason}`;
     });
     const subject = `${this.tool.name} has invalid parameters${element ? ` for the element "${element}"` : ''}`;
     return invocationErrors('cannot-run', { reason: `${subject}. ${reasons.join(' ').replace(/\.$/, '')}` });

@@ -1,6 +1,7 @@
 /**
  * The pinned tool and reference data of a workflow step, and the notification sent when the step must wait for them.
  */
+
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import {
@@ -14,8 +15,8 @@ import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../acco
 import { findDataTable, groupRowsByKey, type TableSource } from '../../toolbox/data-tables/line-files.js';
 import { getRowsForSelectValue } from '../../toolbox/data-tables/used-lines.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
+import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { createParameterFinder } from '../step-parameters.js';
 import type { Invocation } from './progress.js';
 import { readToolStateValue } from './step-state.js';
 

@@ -4,8 +4,9 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject, parseJson, serializeDataReference } from '../../toolbox/parameters/data-reference.js';
+import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
-import { createParameterFinder, isPlaceholder } from '../step-parameters.js';
+import { isPlaceholder } from '../step-parameters.js';
 import type { MappedJobInput } from './mapping.js';
 import { OMITTED_INPUT } from './progress.js';
 import type { SubcollectionTypeLookup } from './subcollections.js';

@@ -6,6 +6,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
+import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolContext, ToolParameter } from '../../toolbox/tool.js';
@@ -15,7 +16,6 @@ import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from
 import { migrateRequestedParams } from '../former-steps.js';
 import { getStepDefaults, isDataDefault } from '../step-defaults.js';
 import {
-  createParameterFinder,
   findUnmatchedConnections,
   findUnmatchedValues,
   getConditionInputName,
