@@ -1,5 +1,5 @@
 /**
- * Basic types of the account log. See docs/design/protocol/README.md, "The account log".
+ * Basic types of the account log. See docs/design/protocol/log.md.
  * A *segment* is written by exactly one process of one node under one lease. Its entries are numbered from 1 and
  * hash-chained. Entries of different segments can be applied in any order with the same result.
  */

@@ -11,7 +11,7 @@ type FieldAccessor<T> =
   | { kind: 'texts'; of: (item: T) => readonly string[] }
   | { kind: 'flag'; of: (item: T) => boolean }
   | { kind: 'number'; of: (item: T) => number }
-  /** A timestamp field. `slackMs` is subtracted from lower limits; see `update_time-ge` in docs/design/protocol/README.md. */
+  /** A timestamp field. `slackMs` is subtracted from lower limits; see `update_time-ge` in docs/reference/api.md. */
   | { kind: 'time'; of: (item: T) => number; slackMs?: number };
 
 export type QueryField<T> = FieldAccessor<T> & {
