@@ -1,4 +1,4 @@
-/** Single answers that scripts and the client rely on, and that are easily given otherwise. */
+/** Details of Galaxy's API behaviour that scripts and the web client rely on and that are easy to get wrong. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { closeTestApis, MASTER_KEY, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { HANG_MS } from '../../../support/deadlines.js';
@@ -23,15 +23,15 @@ async function withHistory() {
 
 const ids = (list: { id: string }[]) => list.map(({ id }) => id);
 
-it('a library dataset is never taken for one of a history', async () => {
+it('does not delete a history dataset whose id is passed as a library dataset', async () => {
   const { ana, paste } = await withHistory();
   const id = await paste('text');
-  const answer = await ana.delete('/api/datasets', { datasets: [{ src: 'ldda', id }], purge: true });
-  expect(answer.body).toMatchObject({ success_count: 0, errors: [{ dataset: { src: 'ldda', id } }] });
+  const response = await ana.delete('/api/datasets', { datasets: [{ src: 'ldda', id }], purge: true });
+  expect(response.body).toMatchObject({ success_count: 0, errors: [{ dataset: { src: 'ldda', id } }] });
   expect((await ana.get(`/api/datasets/${id}`)).body).toMatchObject({ deleted: false, purged: false });
 });
 
-it('a job ends when all it was to make is deleted, however that is done', async () => {
+it('cancels a job when all its outputs are deleted, by any endpoint', async () => {
   const { ana, history, paste, run, jobs, user } = await withHistory();
   const input = await paste('text');
   const deletions: ((job: { outputs: { id: string }[] }) => Promise<unknown>)[] = [
@@ -46,10 +46,10 @@ it('a job ends when all it was to make is deleted, however that is done', async 
     () => ana.delete(`/api/histories/${history}?purge=true`),
   ];
   for (const remove of deletions) {
-    const made = await run(input);
-    expect(jobs.cancelled).not.toContain(made.jobs[0].id);
-    await remove(made);
-    await vi.waitFor(() => expect(jobs.cancelled).toContain(made.jobs[0].id), HANG_MS);
+    const created = await run(input);
+    expect(jobs.cancelled).not.toContain(created.jobs[0].id);
+    await remove(created);
+    await vi.waitFor(() => expect(jobs.cancelled).toContain(created.jobs[0].id), HANG_MS);
   }
 
   const bob = await user('bob');
@@ -61,7 +61,7 @@ it('a job ends when all it was to make is deleted, however that is done', async 
   await vi.waitFor(() => expect(jobs.cancelled).toContain(waiting), HANG_MS);
 });
 
-it('what was only marked as deleted can be taken back, and its job goes on', async () => {
+it('does not cancel a job whose output is only marked as deleted, and allows undeleting the output', async () => {
   const { ana, history, paste, run, jobs } = await withHistory();
   const input = await paste('text');
   const [kept, left, gone] = [await run(input), await run(input), await run(input)];
@@ -72,24 +72,24 @@ it('what was only marked as deleted can be taken back, and its job goes on', asy
   expect((await ana.put(`/api/datasets/${kept.outputs[0].id}`, { deleted: false })).body.state).toBe('new');
 });
 
-it('a job goes on while a copy of its output waits for it', async () => {
+it('does not cancel a job until the copies of its output are deleted too', async () => {
   const { ana, history, paste, run, jobs } = await withHistory();
-  const made = await run(await paste('text'));
+  const created = await run(await paste('text'));
   const copy = (
     await ana.post(`/api/histories/${history}/contents`, {
       source: 'hda',
-      content: made.outputs[0].id,
+      content: created.outputs[0].id,
       type: 'dataset',
     })
   ).body.id;
-  await ana.delete(`/api/datasets/${made.outputs[0].id}`);
+  await ana.delete(`/api/datasets/${created.outputs[0].id}`);
   await ana.delete(`/api/datasets/${copy}`);
-  await vi.waitFor(() => expect(jobs.cancelled).toEqual([made.jobs[0].id]), HANG_MS);
-  // Told of once, by the second of the two deletions.
-  expect((await ana.get(`/api/jobs/${made.jobs[0].id}`)).body.state).toBe('deleted');
+  await vi.waitFor(() => expect(jobs.cancelled).toEqual([created.jobs[0].id]), HANG_MS);
+  // The job was cancelled only once, by the second deletion.
+  expect((await ana.get(`/api/jobs/${created.jobs[0].id}`)).body.state).toBe('deleted');
 });
 
-it('a purged or archived history and what is in it stay as they are', async () => {
+it('rejects changes to a purged or archived history and its contents', async () => {
   const { ana, history, paste } = await withHistory();
   const dataset = await paste('text');
   const url = `/api/histories/${history}`;
@@ -103,15 +103,15 @@ it('a purged or archived history and what is in it stay as they are', async () =
   ];
   expect((await ana.post(`${url}/archive`)).status).toBe(200);
   expect((await ana.post(`${url}/archive`)).status).toBe(409);
-  for (const answer of await Promise.all(changes())) expect(answer.status).toBe(403);
+  for (const response of await Promise.all(changes())) expect(response.status).toBe(403);
   expect((await ana.put(`${url}/archive/restore`)).body.archived).toBe(false);
   expect((await ana.put(url, { name: 'again' })).status).toBe(200);
   await ana.delete(`${url}?purge=true`);
-  for (const answer of await Promise.all(changes())) expect(answer.status).toBe(403);
+  for (const response of await Promise.all(changes())) expect(response.status).toBe(403);
   expect((await ana.get(url)).body.name).toBe('again');
 });
 
-it('jobs are listed for their owner, and all of them for an administrator and the master key', async () => {
+it('lists a user’s own jobs, and all jobs for an administrator or the master key', async () => {
   const { ana, paste, run, user, anonymous } = await withHistory();
   const [bob, root] = [await user('bob'), await user('root', { admin: true })];
   const job = (await run(await paste('text'))).jobs[0].id;
@@ -129,12 +129,12 @@ it('jobs are listed for their owner, and all of them for an administrator and th
   }
 });
 
-it('a search among jobs finds what it names and nothing else', async () => {
+it('job search returns only matching jobs', async () => {
   const { ana, paste, run, user } = await withHistory();
   const root = await user('root', { admin: true });
   const job = (await run(await paste('text'))).jobs[0].id;
-  const found = async (who: TestUser, words: string) =>
-    ids((await who.get(`/api/jobs?search=${encodeURIComponent(words)}`)).body);
+  const found = async (caller: TestUser, words: string) =>
+    ids((await caller.get(`/api/jobs?search=${encodeURIComponent(words)}`)).body);
   expect(await found(ana, 'nothing like it')).toEqual([]);
   expect(await found(ana, 'CAT')).toEqual([job]);
   expect(await found(ana, "tool:'cat1'")).toEqual([job]);
@@ -144,7 +144,7 @@ it('a search among jobs finds what it names and nothing else', async () => {
   expect(details.body).toMatchObject([{ id: job, user_email: 'ana@example.org' }]);
 });
 
-it('the key in the address counts before the one in the header', async () => {
+it('an API key in the query string takes precedence over one in the header', async () => {
   const { ana, user } = await withHistory();
   const bob = await user('bob');
   expect((await ana.get(`/api/users/current?key=${bob.key}`)).body).toMatchObject({ username: 'bob' });
@@ -152,7 +152,7 @@ it('the key in the address counts before the one in the header', async () => {
   expect((await ana.get('/api/users/current?key=wrong')).status).toBe(401);
 });
 
-it('past 50 API keys the oldest gives way to a new one', async () => {
+it('revokes the oldest API key when a user exceeds 50 keys', async () => {
   const { ana } = await withHistory();
   let newest = ana.key;
   for (let index = 0; index < 50; index += 1)
@@ -161,14 +161,14 @@ it('past 50 API keys the oldest gives way to a new one', async () => {
   expect((await ana.get('/api/users/current')).status).toBe(401);
 });
 
-it('a history whose only dataset was purged has nothing left to wait for', async () => {
+it('a history whose only dataset was purged is in the state ok', async () => {
   const { ana, history, paste } = await withHistory();
   expect((await ana.get(`/api/histories/${history}`)).body.state).toBe('new');
   await ana.delete(`/api/datasets/${await paste('text')}?purge=true`);
   expect((await ana.get(`/api/histories/${history}`)).body.state).toBe('ok');
 });
 
-it('a new user has no history until her page asks for one, and then one, however often it asks', async () => {
+it('creates a new user’s first history on the first poll, and only once for concurrent polls', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   expect((await ana.get('/api/histories')).body).toEqual([]);
@@ -177,18 +177,18 @@ it('a new user has no history until her page asks for one, and then one, however
   expect((await ana.get('/api/histories')).body).toMatchObject([{ name: 'Unnamed history' }]);
 });
 
-it('a collection needs no name', async () => {
+it('gives an unnamed collection a default name', async () => {
   const { ana, history, paste } = await withHistory();
   const element_identifiers = [{ name: 'a', src: 'hda', id: await paste('a') }];
-  const made = await ana.post('/api/dataset_collections', {
+  const created = await ana.post('/api/dataset_collections', {
     history_id: history,
     collection_type: 'list',
     element_identifiers,
   });
-  expect(made).toMatchObject({ status: 200, body: { name: 'Unnamed collection', element_count: 1 } });
+  expect(created).toMatchObject({ status: 200, body: { name: 'Unnamed collection', element_count: 1 } });
 });
 
-it('tags are found whatever their case', async () => {
+it('tag filters are case-insensitive', async () => {
   const { ana, history, paste } = await withHistory();
   const id = await paste('text');
   await ana.put(`/api/datasets/${id}`, { tags: ['name:Control'] });
@@ -197,14 +197,14 @@ it('tags are found whatever their case', async () => {
   }
 });
 
-it('a public name may have two characters, and never none', async () => {
+it('accepts a very short public name but rejects an empty one', async () => {
   const { user } = await openTestApi();
   const me = await user('me');
   expect(await me.put(`/api/users/${me.account}`, { username: '' })).toMatchObject({ status: 400 });
   expect((await me.put(`/api/users/${me.account}`, { username: 'x' })).body).toMatchObject({ username: 'x' });
 });
 
-it('a copied history has its deleted datasets too, unless only the active ones are wanted', async () => {
+it('a history copy includes deleted datasets unless all_datasets is false', async () => {
   const { ana, history, paste } = await withHistory();
   await paste('kept');
   await ana.delete(`/api/datasets/${await paste('deleted')}`);
@@ -216,7 +216,7 @@ it('a copied history has its deleted datasets too, unless only the active ones a
   expect(await count({ all_datasets: false })).toEqual([false]);
 });
 
-it('what a job wrote is always a text', async () => {
+it('a job’s stdout and stderr fields are always strings', async () => {
   const { ana, paste, run } = await withHistory();
   const job = (await run(await paste('text'))).jobs[0].id;
   const { body } = await ana.get(`/api/jobs/${job}?full=true`);
@@ -225,24 +225,24 @@ it('what a job wrote is always a text', async () => {
   }
 });
 
-it('a change of many items without a list of them is for all that the query finds', async () => {
+it('a bulk operation with an empty item list applies to all items that match the query', async () => {
   const { ana, history, paste } = await withHistory();
   const [hidden, shown] = [await paste('a'), await paste('b')];
   await ana.put(`/api/datasets/${hidden}`, { visible: false });
-  const answer = await ana.put(`/api/histories/${history}/contents/bulk?q=visible&qv=false`, {
+  const response = await ana.put(`/api/histories/${history}/contents/bulk?q=visible&qv=false`, {
     operation: 'unhide',
     items: [],
   });
-  expect(answer.body.success_count).toBe(1);
+  expect(response.body.success_count).toBe(1);
   expect(ids((await ana.get(`/api/histories/${history}/contents?visible=true`)).body)).toEqual([hidden, shown]);
 });
 
-it('the link of a shared history leads to it, and says so when there is none', async () => {
+it('a history’s sharing link redirects to the history, or returns 404 if it is not shared', async () => {
   const { ana, history, user } = await withHistory();
   const bob = await user('bob');
   expect(await bob.get('/u/ana/h/work')).toMatchObject({
     status: 404,
-    text: expect.stringContaining('no such history'),
+    text: expect.stringContaining('Shared history not found'),
   });
   await ana.put(`/api/histories/${history}/enable_link_access`);
   expect(await bob.get('/u/ana/h/work')).toMatchObject({
@@ -252,7 +252,7 @@ it('the link of a shared history leads to it, and says so when there is none', a
   expect((await bob.get(`/api/histories/${history}`)).body).toMatchObject({ username: 'ana' });
 });
 
-it('a failed dataset tells the reason that the tool gave', async () => {
+it('a failed dataset shows the tool’s error output', async () => {
   const { ana, paste, run, core } = await withHistory();
   const { jobs, outputs } = await run(await paste('text'));
   const stderr = 'reading …\ncannot open reference.fa: no such file\n';

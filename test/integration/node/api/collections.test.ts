@@ -18,7 +18,7 @@ beforeAll(async () => {
 afterEach(closeTestApis);
 afterAll(removeCollectionTools);
 
-async function world() {
+async function setUp() {
   const api = await openTestApi({}, createDatatypes(), toolbox);
   const ana = await api.user('ana');
   const history = (await ana.post('/api/histories', { name: 'collections' })).body.id;
@@ -38,19 +38,19 @@ async function world() {
   return { ...api, ana, history, paste, make, run, contents };
 }
 
-type World = Awaited<ReturnType<typeof world>>;
+type Fixture = Awaited<ReturnType<typeof setUp>>;
 
 const hda = (name: string, id: string) => ({ name, src: 'hda', id });
 
-async function listOfTwo({ paste, make }: World): Promise<{ list: string; ids: string[] }> {
+async function listOfTwo({ paste, make }: Fixture): Promise<{ list: string; ids: string[] }> {
   const ids = [await paste('first\n'), await paste('second\n')];
-  const made = await make('list', [hda('a', ids[0] as string), hda('b', ids[1] as string)]);
-  expect(made.status).toBe(200);
-  return { list: made.body.id, ids };
+  const created = await make('list', [hda('a', ids[0] as string), hda('b', ids[1] as string)]);
+  expect(created.status).toBe(200);
+  return { list: created.body.id, ids };
 }
 
-async function listOfPairs(here: World): Promise<string> {
-  const { paste, make } = here;
+async function listOfPairs(fixture: Fixture): Promise<string> {
+  const { paste, make } = fixture;
   const pair = async (name: string) => ({
     name,
     src: 'new_collection',
@@ -60,12 +60,12 @@ async function listOfPairs(here: World): Promise<string> {
       hda('reverse', await paste(`${name} reverse\n`)),
     ],
   });
-  const made = await make('list:paired', [await pair('s1'), await pair('s2')]);
-  expect(made.status, made.text).toBe(200);
-  return made.body.id;
+  const created = await make('list:paired', [await pair('s1'), await pair('s2')]);
+  expect(created.status, created.text).toBe(200);
+  return created.body.id;
 }
 
-/** What tests read of an element. */
+/** The fields of a collection element that these tests read. */
 interface Element {
   element_identifier: string;
   element_type: string;
@@ -75,9 +75,9 @@ const elementsIn = (body: Body) => body.elements as unknown as Element[];
 const elementsOf = ({ body }: Answer) => elementsIn(body);
 const names = (elements: readonly Element[] | undefined) => elements?.map((one) => one.element_identifier);
 
-describe('making collections', () => {
+describe('creating collections', () => {
   it.each([true, false])('tags the elements and puts the forward dataset first (copy_elements: %s)', async (copy) => {
-    const { paste, make } = await world();
+    const { paste, make } = await setUp();
     const elements = [hda('reverse', await paste('r\n')), { ...hda('forward', await paste('f\n')), tags: ['#one'] }];
     expect(elementsOf(await make('paired', elements, { copy_elements: copy }))).toMatchObject([
       { element_identifier: 'forward', object: { tags: ['name:one'] } },
@@ -85,10 +85,10 @@ describe('making collections', () => {
     ]);
   });
 
-  it('a list of pairs is made in one request and shown with its pairs in it, as one item of the history', async () => {
-    const here = await world();
-    const id = await listOfPairs(here);
-    const { ana, contents } = here;
+  it('creates a list of pairs in one request and shows it as a single history item', async () => {
+    const fixture = await setUp();
+    const id = await listOfPairs(fixture);
+    const { ana, contents } = fixture;
     const shown = await ana.get(`/api/dataset_collections/${id}`);
     expect(shown.body).toMatchObject({
       collection_type: 'list:paired',
@@ -113,19 +113,19 @@ describe('making collections', () => {
     expect(list.filter(({ history_content_type: type }) => type === 'dataset_collection')).toHaveLength(1);
   });
 
-  it('the client opens an inner collection by the id that the outer one tells, and no other', async () => {
-    const here = await world();
-    const id = await listOfPairs(here);
-    const { ana } = here;
+  it('returns a nested collection only through the collection that contains it', async () => {
+    const fixture = await setUp();
+    const id = await listOfPairs(fixture);
+    const { ana } = fixture;
     const outer = (await ana.get(`/api/dataset_collections/${id}/contents/${id}?limit=1&offset=1`)).body;
     expect(outer).toHaveLength(1);
     const one = outer[0] as unknown as Element;
     expect(one).toMatchObject({ element_identifier: 's2', object: { element_count: 2, elements: [] } });
     const inside = (await ana.get(`/api/dataset_collections/${id}/contents/${one.object.id}`)).body;
     expect(names(inside as unknown as Element[])).toEqual(['forward', 'reverse']);
-    const place = (await ana.get(`/api/dataset_collection_element/${inside[0].id}`)).body;
-    expect(place).toEqual(inside[0]);
-    const { list } = await listOfTwo(here);
+    const element = (await ana.get(`/api/dataset_collection_element/${inside[0].id}`)).body;
+    expect(element).toEqual(inside[0]);
+    const { list } = await listOfTwo(fixture);
     expect((await ana.get(`/api/dataset_collections/${list}/contents/${one.object.id}`)).status).toBe(404);
     expect((await ana.get(`/api/dataset_collections/${id}?view=collection`)).body.elements).toBeUndefined();
     expect((await ana.get(`/api/dataset_collections/${id}/attributes`)).body).toMatchObject({
@@ -135,20 +135,20 @@ describe('making collections', () => {
     });
   });
 
-  it('a list of lists takes collections that are there, which stay as they are', async () => {
-    const here = await world();
-    const { list } = await listOfTwo(here);
-    const { ana, make, contents } = here;
-    const made = await make('list:list', [{ name: 'outer', src: 'hdca', id: list }]);
-    const [only] = elementsOf(made);
+  it('builds a list of lists from existing collections without changing them', async () => {
+    const fixture = await setUp();
+    const { list } = await listOfTwo(fixture);
+    const { ana, make, contents } = fixture;
+    const created = await make('list:list', [{ name: 'outer', src: 'hdca', id: list }]);
+    const [only] = elementsOf(created);
     expect(names(only?.object.elements)).toEqual(['a', 'b']);
     expect(only?.object.id).not.toBe(list);
     expect((await ana.get(`${contents}/dataset_collections/${list}`)).body.visible).toBe(true);
   });
 
-  it('elements that do not fit the type are refused with what is wrong, and nothing is made', async () => {
-    const here = await world();
-    const { ana, make, paste, contents } = here;
+  it('rejects elements that do not match the collection type, gives the reason and creates nothing', async () => {
+    const fixture = await setUp();
+    const { ana, make, paste, contents } = fixture;
     const id = await paste('x\n');
     const inner = (elements: object[], type?: string) => ({
       name: 'inner',
@@ -156,18 +156,18 @@ describe('making collections', () => {
       element_identifiers: elements,
       ...(type ? { collection_type: type } : {}),
     });
-    const refused: [string, object[], RegExp][] = [
+    const rejected: [string, object[], RegExp][] = [
       ['list:paired', [hda('a', id)], /"a" must be a collection of type paired/],
       ['list', [inner([hda('a', id)])], /"inner" must be a dataset/],
       ['list:paired', [inner([hda('forward', id)])], /exactly the elements "forward" and "reverse"/],
-      ['list:paired', [inner([], 'list')], /and is a list/],
-      ['paired_or_unpaired', [hda('single', id)], /or one element "unpaired"/],
+      ['list:paired', [inner([], 'list')], /of type paired, not list/],
+      ['paired_or_unpaired', [hda('single', id)], /or the single element "unpaired"/],
       ['list', [hda('a', id), hda('a', id)], /same identifier/],
       ['list', [{ name: 'a', src: 'hda' }], /needs its id/],
     ];
-    for (const [type, elements, reason] of refused) {
-      const answer = await make(type, elements);
-      expect([answer.status, answer.body.err_msg]).toEqual([400, expect.stringMatching(reason)]);
+    for (const [type, elements, reason] of rejected) {
+      const response = await make(type, elements);
+      expect([response.status, response.body.err_msg]).toEqual([400, expect.stringMatching(reason)]);
     }
     expect((await make('list:list:list:list:list', [])).status).toBe(501);
     let deep: object = hda('end', id);
@@ -177,29 +177,29 @@ describe('making collections', () => {
     expect((await ana.get(contents)).body).toHaveLength(1);
   });
 
-  it('a thousand elements are kept, in order', async () => {
-    const here = await world();
-    const { ana, make, paste } = here;
+  it('stores 1,500 elements in order', async () => {
+    const fixture = await setUp();
+    const { ana, make, paste } = fixture;
     const id = await paste('x\n');
     const elements = Array.from({ length: 1500 }, (_, index) => hda(`element ${index}`, id));
-    const made = await make('list', elements);
-    expect(made.body).toMatchObject({ element_count: 1500 });
-    const shown = await ana.get(`/api/dataset_collections/${made.body.id}/contents/${made.body.id}?offset=1499`);
+    const created = await make('list', elements);
+    expect(created.body).toMatchObject({ element_count: 1500 });
+    const shown = await ana.get(`/api/dataset_collections/${created.body.id}/contents/${created.body.id}?offset=1499`);
     expect(names(shown.body as unknown as Element[])).toEqual(['element 1499']);
   });
 
-  it('a collection is copied with copies of its datasets, and deleted with all that is in it', async () => {
-    const here = await world();
-    const id = await listOfPairs(here);
-    const { ana, contents } = here;
+  it('copies a collection with its datasets, and deletes it recursively', async () => {
+    const fixture = await setUp();
+    const id = await listOfPairs(fixture);
+    const { ana, contents } = fixture;
     const copied = await ana.post(`${contents}/dataset_collections`, {
       type: 'dataset_collection',
       source: 'hdca',
       content: id,
     });
     expect(copied.body).toMatchObject({ collection_type: 'list:paired', element_count: 2 });
-    const datasets = (answer: Answer) =>
-      elementsOf(answer).flatMap(({ object }) => (object.elements ?? []).map((one) => one.object.id));
+    const datasets = (response: Answer) =>
+      elementsOf(response).flatMap(({ object }) => (object.elements ?? []).map((one) => one.object.id));
     const original = datasets(await ana.get(`/api/dataset_collections/${id}`));
     expect(datasets(copied)).toHaveLength(4);
     expect(datasets(copied).some((one) => original.includes(one))).toBe(false);
@@ -209,11 +209,11 @@ describe('making collections', () => {
   });
 });
 
-describe('changes of many at once', () => {
-  it('a collection changes with all that is in it, and as a whole or not at all', async () => {
-    const here = await world();
-    const { list, ids } = await listOfTwo(here);
-    const { ana, contents } = here;
+describe('bulk operations', () => {
+  it('change either all datasets of a collection or none', async () => {
+    const fixture = await setUp();
+    const { list, ids } = await listOfTwo(fixture);
+    const { ana, contents } = fixture;
     const change = (operation: string, params: object) =>
       ana.put(`${contents}/bulk`, {
         operation,
@@ -227,22 +227,22 @@ describe('changes of many at once', () => {
       extension: 'bed',
     });
     await ana.delete(`/api/datasets/${ids[0]}`, { purge: true });
-    const refused = (await change('change_dbkey', { dbkey: 'mm10' })).body;
-    expect(refused).toMatchObject({ success_count: 0, errors: [{ error: /purged/ }] });
+    const rejected = (await change('change_dbkey', { dbkey: 'mm10' })).body;
+    expect(rejected).toMatchObject({ success_count: 0, errors: [{ error: /purged/ }] });
     expect((await ana.get(`/api/datasets/${ids[1]}`)).body.genome_build).toBe('hg38');
   });
 });
 
-describe('a copy of a history', () => {
-  it('has its collections with their pairs in them, made of the copies', async () => {
-    const here = await world();
-    const id = await listOfPairs(here);
-    const { ana, history } = here;
+describe('a history copy', () => {
+  it('includes nested collections that refer to the copied datasets', async () => {
+    const fixture = await setUp();
+    const id = await listOfPairs(fixture);
+    const { ana, history } = fixture;
     const copy = (await ana.post('/api/histories', { history_id: history, name: 'copied' })).body.id;
-    const [made] = (await ana.get(`/api/histories/${copy}/contents/dataset_collections`)).body;
-    const shown = await ana.get(`/api/dataset_collections/${made?.id}`);
+    const [created] = (await ana.get(`/api/histories/${copy}/contents/dataset_collections`)).body;
+    const shown = await ana.get(`/api/dataset_collections/${created?.id}`);
     expect(shown.body).toMatchObject({ history_id: copy, element_count: 2, elements_states: { ok: 4 } });
-    const forward = (answer: Answer) => elementsOf(answer)[0]?.object.elements?.[0];
+    const forward = (response: Answer) => elementsOf(response)[0]?.object.elements?.[0];
     const original = await ana.get(`/api/dataset_collections/${id}`);
     expect(forward(shown)?.element_identifier).toBe('forward');
     expect(forward(shown)?.object.id).not.toBe(forward(original)?.object.id);
@@ -250,22 +250,22 @@ describe('a copy of a history', () => {
 });
 
 describe('running a tool over collections', () => {
-  it('a list is run over by one job for each element, whose outputs are a list in the history', async () => {
-    const here = await world();
-    const { list } = await listOfTwo(here);
-    const { ana, run, contents, jobs } = here;
-    const answer = await run('double', {
+  it('creates one job per list element and collects the outputs in an implicit list', async () => {
+    const fixture = await setUp();
+    const { list } = await listOfTwo(fixture);
+    const { ana, run, contents, jobs } = fixture;
+    const response = await run('double', {
       one: { batch: true, product: false, values: [{ id: list, src: 'hdca', map_over_type: null }] },
       label: 'x',
     });
-    expect(answer.status, answer.text).toBe(200);
-    expect(answer.body.jobs).toHaveLength(2);
-    expect(answer.body.outputs).toMatchObject([
+    expect(response.status, response.text).toBe(200);
+    expect(response.body.jobs).toHaveLength(2);
+    expect(response.body.outputs).toMatchObject([
       { output_name: 'out', visible: false },
       { output_name: 'out', visible: false },
     ]);
-    expect(answer.body.output_collections).toEqual([]);
-    expect(answer.body.implicit_collections).toMatchObject([
+    expect(response.body.output_collections).toEqual([]);
+    expect(response.body.implicit_collections).toMatchObject([
       {
         output_name: 'out',
         collection_type: 'list',
@@ -278,11 +278,11 @@ describe('running a tool over collections', () => {
         elements: [{ element_identifier: 'a' }, { element_identifier: 'b' }],
       },
     ]);
-    const { id } = answer.body.implicit_collections[0];
+    const { id } = response.body.implicit_collections[0];
     const shown = (await ana.get(`${contents}?v=dev&q=visible&qv=true`)).body;
     expect(shown.map(({ id: one }) => one)).toContain(id);
-    expect(shown.map(({ id: one }) => one)).not.toContain(answer.body.outputs[0].id);
-    for (const { id: job } of answer.body.jobs) await jobs.finish(ana.account, job, { out: 'doubled\n' });
+    expect(shown.map(({ id: one }) => one)).not.toContain(response.body.outputs[0].id);
+    for (const { id: job } of response.body.jobs) await jobs.finish(ana.account, job, { out: 'doubled\n' });
     expect((await ana.get(`/api/dataset_collections/${id}`)).body).toMatchObject({
       populated: true,
       state: 'ok',
@@ -290,24 +290,24 @@ describe('running a tool over collections', () => {
       job_state_summary: { all_jobs: 2, ok: 2, new: 0 },
     });
     const together = (await ana.get(`/api/jobs?implicit_collection_jobs_id=${id}`)).body;
-    expect(together.map((job) => job.id).sort()).toEqual(answer.body.jobs.map((job) => job.id).sort());
+    expect(together.map((job) => job.id).sort()).toEqual(response.body.jobs.map((job) => job.id).sort());
     expect((await ana.get(`/api/jobs?implicit_collection_jobs_id=${list}`)).body).toEqual([]);
   });
 
-  it('the nested form of 21.01 does the same as the flat one', async () => {
-    const here = await world();
-    const { list } = await listOfTwo(here);
-    const { run } = here;
+  it('treats the nested 21.01 input format like the flat format', async () => {
+    const fixture = await setUp();
+    const { list } = await listOfTwo(fixture);
+    const { run } = fixture;
     const batch = { __class__: 'Batch', values: [{ id: list, src: 'hdca' }] };
-    const answer = await run('double', { one: batch, label: 'x' }, { input_format: '21.01' });
-    expect(answer.body.jobs).toHaveLength(2);
-    expect(answer.body.implicit_collections).toMatchObject([{ output_name: 'out', collection_type: 'list' }]);
+    const response = await run('double', { one: batch, label: 'x' }, { input_format: '21.01' });
+    expect(response.body.jobs).toHaveLength(2);
+    expect(response.body.implicit_collections).toMatchObject([{ output_name: 'out', collection_type: 'list' }]);
   });
 
-  it('two lists are matched one by one, or each with each when they are not linked', async () => {
-    const here = await world();
-    const { list, ids } = await listOfTwo(here);
-    const { run } = here;
+  it('pairs up the elements of linked lists, and runs the cross product of unlinked lists', async () => {
+    const fixture = await setUp();
+    const { list, ids } = await listOfTwo(fixture);
+    const { run } = fixture;
     const values = [{ id: list, src: 'hdca' }];
     const linked = await run('both', { left: { batch: true, values }, right: { batch: true, values } });
     expect(linked.body.jobs).toHaveLength(2);
@@ -317,8 +317,8 @@ describe('running a tool over collections', () => {
       right: { batch: true, product: true, values },
     });
     expect(each.body.jobs).toHaveLength(4);
-    const [made] = each.body.implicit_collections;
-    expect(made).toMatchObject({ collection_type: 'list:list', element_count: 2, elements_states: { new: 4 } });
+    const [created] = each.body.implicit_collections;
+    expect(created).toMatchObject({ collection_type: 'list:list', element_count: 2, elements_states: { new: 4 } });
     const separate = await run('double', {
       one: { batch: true, values: ids.map((id) => ({ id, src: 'hda' })) },
       label: 'x',
@@ -328,10 +328,10 @@ describe('running a tool over collections', () => {
     expect(separate.body.outputs).toMatchObject([{ visible: true }, { visible: true }]);
   });
 
-  it('of a list of pairs each pair is one job, or each file', async () => {
-    const here = await world();
-    const id = await listOfPairs(here);
-    const { run } = here;
+  it('maps over a list of pairs with one job per pair or one job per dataset', async () => {
+    const fixture = await setUp();
+    const id = await listOfPairs(fixture);
+    const { run } = fixture;
     const pairs = await run('join_pair', {
       pair: { batch: true, values: [{ id, src: 'hdca', map_over_type: 'paired' }] },
     });
@@ -341,21 +341,21 @@ describe('running a tool over collections', () => {
     ]);
     const files = await run('double', { one: { batch: true, values: [{ id, src: 'hdca' }] }, label: 'x' });
     expect(files.body.jobs).toHaveLength(4);
-    const made = files.body.implicit_collections[0];
-    expect(made).toMatchObject({ collection_type: 'list:paired', element_count: 2 });
-    const [first] = elementsIn(made);
+    const created = files.body.implicit_collections[0];
+    expect(created).toMatchObject({ collection_type: 'list:paired', element_count: 2 });
+    const [first] = elementsIn(created);
     expect(names(first?.object.elements)).toEqual(['forward', 'reverse']);
     const whole = await run('all_of', { many: { values: [{ id, src: 'hdca' }] } });
     expect(whole.body.jobs).toHaveLength(1);
   });
 
-  it('an empty list makes empty lists, and no job', async () => {
-    const { run, make } = await world();
+  it('creates empty output lists and no jobs for an empty list', async () => {
+    const { run, make } = await setUp();
     const { body: empty } = await make('list', []);
-    const answer = await run('double', { one: { batch: true, values: [{ id: empty.id, src: 'hdca' }] }, label: 'x' });
-    expect(answer.status, answer.text).toBe(200);
-    expect(answer.body).toMatchObject({ jobs: [], outputs: [] });
-    expect(answer.body.implicit_collections).toMatchObject([
+    const response = await run('double', { one: { batch: true, values: [{ id: empty.id, src: 'hdca' }] }, label: 'x' });
+    expect(response.status, response.text).toBe(200);
+    expect(response.body).toMatchObject({ jobs: [], outputs: [] });
+    expect(response.body.implicit_collections).toMatchObject([
       {
         output_name: 'out',
         name: 'double on collection 1',
@@ -367,17 +367,17 @@ describe('running a tool over collections', () => {
     expect((await run('double', { one: { batch: true, values: [] }, label: 'x' })).status).toBe(400);
   });
 
-  it('a sample sheet keeps a row for each element, and tools take it for a list', async () => {
-    const { ana, history, paste, make, run } = await world();
+  it('a sample sheet stores a row per element, and tools treat it as a list', async () => {
+    const { ana, history, paste, make, run } = await setUp();
     const elements = [hda('a', await paste('1')), hda('b', await paste('2'))];
     const column_definitions = [
       { name: 'dose', type: 'int', optional: false },
       { name: 'control', type: 'element_identifier', optional: true },
     ];
     const rows = { a: [1, null], b: [2, 'a'] };
-    const made = await make('sample_sheet', elements, { column_definitions, rows });
-    expect(made.status, made.text).toBe(200);
-    const { body } = await ana.get(`/api/dataset_collections/${made.body.id}`);
+    const created = await make('sample_sheet', elements, { column_definitions, rows });
+    expect(created.status, created.text).toBe(200);
+    const { body } = await ana.get(`/api/dataset_collections/${created.body.id}`);
     expect(body).toMatchObject({
       ...{ collection_type: 'sample_sheet', column_definitions },
       elements: [{ columns: [1, null] }, { columns: [2, 'a'] }],
@@ -390,8 +390,8 @@ describe('running a tool over collections', () => {
     ]) {
       expect((await make('sample_sheet', elements, { column_definitions, rows: wrong })).status).toBe(400);
     }
-    const answer = await run('double', { one: { batch: true, values: [{ id: body.id, src: 'hdca' }] }, label: 'x' });
-    expect(answer.body.implicit_collections, answer.text).toMatchObject([
+    const response = await run('double', { one: { batch: true, values: [{ id: body.id, src: 'hdca' }] }, label: 'x' });
+    expect(response.body.implicit_collections, response.text).toMatchObject([
       { collection_type: 'sample_sheet', element_count: 2 },
     ]);
 
@@ -409,8 +409,8 @@ describe('running a tool over collections', () => {
     expect(fetched.body.output_collections, fetched.text).toMatchObject([{ column_definitions }]);
   });
 
-  it('a sample sheet of 10,000 samples keeps its rows, also in copies', async () => {
-    const { ana, history, paste, make } = await world();
+  it('a sample sheet of 10,000 samples retains its rows, including in copies', async () => {
+    const { ana, history, paste, make } = await setUp();
     const dataset = await paste('1');
     const names = Array.from({ length: 10_000 }, (_, n) => `sample_${n}`);
     const column_definitions = [
@@ -422,21 +422,21 @@ describe('running a tool over collections', () => {
     const rowsOf = async (id: string) =>
       (await ana.get(`/api/dataset_collections/${id}`)).body.elements.map((one: Body) => one.columns);
     const elements = names.map((name) => hda(name, dataset));
-    const made = await make('sample_sheet', elements, { column_definitions, rows, copy_elements: false });
-    expect(made.status, made.text.slice(0, 500)).toBe(200);
+    const created = await make('sample_sheet', elements, { column_definitions, rows, copy_elements: false });
+    expect(created.status, created.text.slice(0, 500)).toBe(200);
     const other = (await ana.post('/api/histories', { history_id: history })).body.id;
     const contents = (await ana.get(`/api/histories/${other}/contents`)).body;
-    const source = { type: 'dataset_collection', source: 'hdca', content: made.body.id, copy_elements: false };
+    const source = { type: 'dataset_collection', source: 'hdca', content: created.body.id, copy_elements: false };
     const copy = await ana.post(`/api/histories/${history}/contents`, source);
-    for (const { id } of [made.body, contents[1], copy.body]) expect(await rowsOf(id)).toEqual(Object.values(rows));
+    for (const { id } of [created.body, contents[1], copy.body]) expect(await rowsOf(id)).toEqual(Object.values(rows));
 
     const wide = Object.fromEntries(names.map((name) => [name, [1, 'A', 'x'.repeat(500)]]));
-    const refused = await make('sample_sheet', elements, { column_definitions, rows: wide });
-    expect(refused).toMatchObject({ status: 400, text: expect.stringContaining('at most 4194304') });
+    const rejected = await make('sample_sheet', elements, { column_definitions, rows: wide });
+    expect(rejected).toMatchObject({ status: 400, text: expect.stringContaining('the limit is 4194304') });
   }, 60_000);
 
-  it('a fetched sample sheet keeps rows of nearly 4 MiB', async () => {
-    const { ana, core, history } = await world();
+  it('an uploaded sample sheet stores nearly 4 MiB of rows', async () => {
+    const { ana, core, history } = await setUp();
     const column_definitions = Array.from({ length: 10 }, (_, n) => ({
       name: `c${n}`,
       type: 'string',
@@ -453,10 +453,10 @@ describe('running a tool over collections', () => {
     expect(Object.values(record?.sheet?.rows ?? {})).toEqual(rows);
   });
 
-  it('a sample sheet is refused when its columns are described wrongly, or a value does not pass their validators', async () => {
-    const { paste, make } = await world();
+  it('rejects a sample sheet with invalid column definitions or values that fail validation', async () => {
+    const { paste, make } = await setUp();
     const elements = [hda('a', await paste('1'))];
-    const ask = (column: object, value: unknown) =>
+    const createSheet = (column: object, value: unknown) =>
       make('sample_sheet', elements, {
         column_definitions: [{ name: 'x', type: 'string', optional: false, ...column }],
         rows: { a: [value] },
@@ -470,15 +470,15 @@ describe('running a tool over collections', () => {
       [{ validators: [length] }, 'long enough'],
       [{ type: 'int', optional: true, default_value: 3, validators: [range] }, null],
     ] as const) {
-      const made = await ask(column, value);
-      expect(made.status, made.text).toBe(200);
+      const created = await createSheet(column, value);
+      expect(created.status, created.text).toBe(200);
     }
     for (const [column, value, reason] of [
-      [{ validators: [regex] }, 'GATTACX', /"x" of "a" is refused: The value must match/],
-      [{ validators: [{ ...regex, message: 'no DNA' }] }, 'GATTACX', /is refused: no DNA/],
-      [{ type: 'float', validators: [range] }, 1, /is refused/],
-      [{ validators: [length] }, 'abc', /is refused/],
-      [{ validators: [{ type: 'regex', expression: '(' }] }, 'a', /is no regular expression/],
+      [{ validators: [regex] }, 'GATTACX', /"x" of "a" is invalid: The value must match/],
+      [{ validators: [{ ...regex, message: 'no DNA' }] }, 'GATTACX', /is invalid: no DNA/],
+      [{ type: 'float', validators: [range] }, 1, /is invalid/],
+      [{ validators: [length] }, 'abc', /is invalid/],
+      [{ validators: [{ type: 'regex', expression: '(' }] }, 'a', /is not a supported regular expression/],
       [{ validators: [{ type: 'regex', expression: '^(a+)+$' }] }, `${'a'.repeat(40)}b`, /steps/],
       [{ validators: [{ type: 'expression', expression: 'value == 1' }] }, 'a', /validators/],
       [{ type: 'int', default_value: 'one' }, 1, /default_value must be of the column's type, int/],
@@ -486,55 +486,55 @@ describe('running a tool over collections', () => {
       [{ type: 'date' }, 'a', /type/],
       [{ surprise: 1 }, 'a', /surprise/],
     ] as const) {
-      const refused = await ask(column, value);
-      expect(refused.status, refused.text).toBe(400);
-      expect(refused.text.replaceAll('\\"', '"')).toMatch(reason);
+      const rejected = await createSheet(column, value);
+      expect(rejected.status, rejected.text).toBe(400);
+      expect(rejected.text.replaceAll('\\"', '"')).toMatch(reason);
     }
   });
 
-  it('all of a list is converted at once', async () => {
-    const here = await world();
-    const { list } = await listOfTwo(here);
-    const answer = await here.ana.post('/api/tools/converter/convert', {
+  it('converts all datasets of a list in one request', async () => {
+    const fixture = await setUp();
+    const { list } = await listOfTwo(fixture);
+    const response = await fixture.ana.post('/api/tools/converter/convert', {
       src: 'hdca',
       id: list,
       target_type: 'tabular',
     });
-    expect(answer.status, answer.text).toBe(200);
-    expect(answer.body.implicit_collections).toMatchObject([{ output_name: 'output1', element_count: 2 }]);
-    expect((await here.ana.get(`/api/dataset_collections/${list}/suitable_converters`)).body).toEqual([]);
+    expect(response.status, response.text).toBe(200);
+    expect(response.body.implicit_collections).toMatchObject([{ output_name: 'output1', element_count: 2 }]);
+    expect((await fixture.ana.get(`/api/dataset_collections/${list}/suitable_converters`)).body).toEqual([]);
   });
 
-  it('one pair of a list is chosen by its place', async () => {
-    const here = await world();
-    const id = await listOfPairs(here);
-    const { ana, run } = here;
-    const places = (await ana.get(`/api/dataset_collections/${id}/contents/${id}`)).body;
-    const answer = await run('join_pair', { pair: { values: [{ id: places[1].id, src: 'dce' }] } });
-    expect(answer.status, answer.text).toBe(200);
-    expect(answer.body.jobs).toHaveLength(1);
-    const job = (await ana.get(`/api/jobs/${answer.body.jobs[0].id}`)).body as unknown as { inputs: object };
-    const inner = (places[1] as unknown as Element).object.id;
+  it('selects one pair of a list by its element id', async () => {
+    const fixture = await setUp();
+    const id = await listOfPairs(fixture);
+    const { ana, run } = fixture;
+    const elements = (await ana.get(`/api/dataset_collections/${id}/contents/${id}`)).body;
+    const response = await run('join_pair', { pair: { values: [{ id: elements[1].id, src: 'dce' }] } });
+    expect(response.status, response.text).toBe(200);
+    expect(response.body.jobs).toHaveLength(1);
+    const job = (await ana.get(`/api/jobs/${response.body.jobs[0].id}`)).body as unknown as { inputs: object };
+    const inner = (elements[1] as unknown as Element).object.id;
     expect(job.inputs).toMatchObject({ pair: { id: inner } });
   });
 
-  it('what a job is yet to find is told as a collection that is not populated', async () => {
-    const here = await world();
-    const { ana, run, paste, contents, jobs } = here;
+  it('reports a collection as unpopulated until its job has discovered the elements', async () => {
+    const fixture = await setUp();
+    const { ana, run, paste, contents, jobs } = fixture;
     const one = await paste('1\n2\n');
-    const answer = await run('pieces', { one: { src: 'hda', id: one } });
-    expect(answer.body.outputs).toEqual([]);
-    expect(answer.body.implicit_collections).toEqual([]);
-    expect(answer.body.output_collections).toMatchObject([
+    const response = await run('pieces', { one: { src: 'hda', id: one } });
+    expect(response.body.outputs).toEqual([]);
+    expect(response.body.implicit_collections).toEqual([]);
+    expect(response.body.output_collections).toMatchObject([
       { output_name: 'parts', collection_type: 'list', element_count: 0, populated_state: 'new', populated: false },
     ]);
-    const { id } = answer.body.output_collections[0];
-    const job = answer.body.jobs[0].id;
+    const { id } = response.body.output_collections[0];
+    const job = response.body.jobs[0].id;
     expect((await ana.get(`/api/jobs/${job}`)).body).toMatchObject({ output_collections: { parts: { id } } });
     expect((await ana.get(`/api/jobs/${job}/outputs`)).body).toEqual([
       { name: 'parts', dataset_collection_instance: { src: 'hdca', id } },
     ]);
-    const form = (await ana.get(`/api/tools/all_of/build?history_id=${here.history}`)).body;
+    const form = (await ana.get(`/api/tools/all_of/build?history_id=${fixture.history}`)).body;
     expect(form).toMatchObject({ inputs: [{ options: { hdca: [] } }] });
     await jobs.finish(ana.account, job, {}, { message: 'no space left' });
     expect((await ana.get(`${contents}/dataset_collections/${id}`)).body).toMatchObject({
@@ -546,10 +546,10 @@ describe('running a tool over collections', () => {
   });
 });
 
-describe('the form', () => {
-  it('offers collections, choices of a data table, columns, trees, builds and groups of this history', async () => {
-    const here = await world();
-    const { ana, paste, make, history, folder, contents } = here;
+describe('the tool form', () => {
+  it('lists options for collection, data table, column, drill-down, genome build and group tag parameters', async () => {
+    const fixture = await setUp();
+    const { ana, paste, make, history, folder, contents } = fixture;
     const tables = join(folder, 'tool-data');
     mkdirSync(tables, { recursive: true });
     writeFileSync(join(tables, 'tool_data_table_conf.xml'), TABLE_CONFIGURATION);
@@ -558,15 +558,15 @@ describe('the form', () => {
         inputs: { name: string; options: unknown; value: unknown }[];
         errors: Record<string, string>;
       };
-    const of = (form: Awaited<ReturnType<typeof build>>, name: string) =>
+    const findInput = (form: Awaited<ReturnType<typeof build>>, name: string) =>
       form.inputs.find((one) => one.name === name) ?? { options: undefined };
     expect((await build()).errors.genome).toMatch(/my_genomes/);
 
     writeFileSync(join(tables, 'my_genomes.loc'), 'phage\tlambda\tPhage lambda\t/srv/lambda.fa\n');
     writeFileSync(join(tables, '__dbkeys__.loc'), 'lambda\tPhage lambda\t/srv/lambda.len\n');
     const table = await paste('a\t1\t2.5\nb\t2\t3.5\n', 'tabular');
-    await here.datasets.detectMetadata(ana.account, table);
-    const { list, ids } = await listOfTwo(here);
+    await fixture.datasets.detectMetadata(ana.account, table);
+    const { list, ids } = await listOfTwo(fixture);
     await ana.put(`${contents}/${ids[0]}`, { tags: ['group:treated'] });
     const hidden = await make('list', [hda('x', ids[0] as string)]);
     await ana.put(`${contents}/dataset_collections/${hidden.body.id}`, { visible: false });
@@ -574,21 +574,25 @@ describe('the form', () => {
       table: { values: [{ src: 'hda', id: table }] },
       samples: { values: [{ src: 'hdca', id: list }] },
     });
-    expect(of(form, 'genome').options).toEqual([['Phage lambda', 'phage', expect.any(Boolean)]]);
-    expect(of(form, 'column').options).toEqual([
+    expect(findInput(form, 'genome').options).toEqual([['Phage lambda', 'phage', expect.any(Boolean)]]);
+    expect(findInput(form, 'column').options).toEqual([
       ['Column: 2', '2', false],
       ['Column: 3', '3', false],
     ]);
-    expect(of(form, 'leaves').options).toMatchObject([
+    expect(findInput(form, 'leaves').options).toMatchObject([
       { name: 'Plants', value: 'plants', options: [{ name: 'Rice', value: 'rice' }] },
     ]);
-    expect(of(form, 'build').options).toContainEqual(['Escherichia coli K12 (eschColi_K12)', 'eschColi_K12', false]);
-    expect((of(form, 'build').options as unknown[]).slice(0, 2)).toEqual([
+    expect(findInput(form, 'build').options).toContainEqual([
+      'Escherichia coli K12 (eschColi_K12)',
+      'eschColi_K12',
+      false,
+    ]);
+    expect((findInput(form, 'build').options as unknown[]).slice(0, 2)).toEqual([
       ['unspecified (?)', '?', expect.any(Boolean)],
       ['Phage lambda', 'lambda', expect.any(Boolean)],
     ]);
-    expect(of(form, 'samples').options).toMatchObject({ hdca: [{ id: list, name: 'a list', src: 'hdca' }] });
-    expect(of(form, 'group').options).toMatchObject([['treated', 'treated', expect.any(Boolean)]]);
+    expect(findInput(form, 'samples').options).toMatchObject({ hdca: [{ id: list, name: 'a list', src: 'hdca' }] });
+    expect(findInput(form, 'group').options).toMatchObject([['treated', 'treated', expect.any(Boolean)]]);
     expect(form.errors).toEqual({});
   });
 });

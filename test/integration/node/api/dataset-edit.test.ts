@@ -1,4 +1,4 @@
-/** The page "Edit Dataset Attributes", with the datatypes that a node has. */
+/** Tests the "Edit Dataset Attributes" page with the node's real datatypes. */
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
@@ -7,7 +7,7 @@ import { type Body, closeTestApis, openTestApi } from '../../../fixtures/node/ap
 afterEach(closeTestApis);
 
 const TABLE = '#chrom\tstart\tend\tgene\nchr1\t100\t200\ta\nchr2\t300\t400\tb\n';
-const NOTHING = '00000000000000ff';
+const UNKNOWN_ID = '00000000000000ff';
 
 async function withDataset(text = TABLE) {
   const api = await openTestApi({}, createDatatypes());
@@ -23,8 +23,8 @@ async function withDataset(text = TABLE) {
   return { ...api, ana, history, id, forms, field, set, shown };
 }
 
-describe('the forms', () => {
-  it('are those of the client’s page, and what is not offered says so', async () => {
+describe('the edit forms', () => {
+  it('have the fields that the client expects, and state that conversion is unavailable', async () => {
     const { forms, id } = await withDataset();
     const page = await forms();
     expect(page).toMatchObject({
@@ -44,14 +44,14 @@ describe('the forms', () => {
     const { options, value } = page.datatype_inputs[0];
     expect(value).toBe('txt');
     expect(options).toContainEqual(['tabular', 'tabular']);
-    expect(page.conversion_inputs[0].label).toContain('not offered on this node yet');
+    expect(page.conversion_inputs[0].label).toContain('cannot convert a dataset to another datatype');
     expect(page.permission_inputs).toMatchObject([
       { name: 'DATASET_MANAGE_PERMISSIONS' },
       { name: 'DATASET_ACCESS', value: [] },
     ]);
   });
 
-  it('of a dataset without content leave its datatype alone; of a purged one there are none', async () => {
+  it('reject datatype changes for a dataset without content, and all changes for a purged dataset', async () => {
     const { ana, history, jobs, id } = await withDataset();
     jobs.endsUploads = false;
     const running = (await ana.paste(history, 'x')).body.outputs[0].id;
@@ -60,32 +60,35 @@ describe('the forms', () => {
       status: 'warning',
     });
     for (const operation of ['datatype', 'datatype_detect', 'autodetect']) {
-      const refused = await ana.put('/dataset/set_edit', { dataset_id: running, operation, datatype: 'tabular' });
-      expect(refused.body).toEqual({ message: expect.stringContaining('has no content yet'), status: 'danger' });
+      const rejected = await ana.put('/dataset/set_edit', { dataset_id: running, operation, datatype: 'tabular' });
+      expect(rejected.body).toEqual({ message: expect.stringContaining('has no content yet'), status: 'danger' });
     }
     await ana.delete(`/api/datasets/${id}`, { purge: true });
     expect((await ana.get(`/dataset/get_edit?dataset_id=${id}`)).status).toBe(409);
-    const refused = await ana.put('/dataset/set_edit', { dataset_id: id, operation: 'attributes', name: 'x' });
-    expect(refused.body).toEqual({ message: expect.stringContaining('was purged'), status: 'danger' });
+    const rejected = await ana.put('/dataset/set_edit', { dataset_id: id, operation: 'attributes', name: 'x' });
+    expect(rejected.body).toEqual({ message: expect.stringContaining('was purged'), status: 'danger' });
   });
 
-  it('are nobody else’s, and of nothing else', async () => {
+  it('reject other users, invalid ids and unknown operations', async () => {
     const { id, user, anonymous, ana } = await withDataset();
     const bob = await user('bob');
     expect((await bob.get(`/dataset/get_edit?dataset_id=${id}`)).status).toBe(404);
     const body = { dataset_id: id, operation: 'attributes', name: 'taken' };
     expect((await bob.put('/dataset/set_edit', body)).status).toBe(404);
     expect((await anonymous.put('/dataset/set_edit', body)).status).toBe(403);
-    expect((await ana.get(`/dataset/get_edit?dataset_id=${NOTHING}`)).status).toBe(404);
+    expect((await ana.get(`/dataset/get_edit?dataset_id=${UNKNOWN_ID}`)).status).toBe(404);
     expect((await ana.get('/dataset/get_edit?dataset_id=x')).body.err_code).toBe(400009);
     expect((await ana.get('/dataset/get_edit')).body).toEqual({ err_msg: 'dataset_id is missing.', err_code: 400008 });
-    const strange = await ana.put('/dataset/set_edit', { ...body, operation: 'shred' });
-    expect([strange.status, strange.body.err_msg]).toEqual([400, expect.stringMatching(/^operation must be one of /)]);
+    const unknownOperation = await ana.put('/dataset/set_edit', { ...body, operation: 'shred' });
+    expect([unknownOperation.status, unknownOperation.body.err_msg]).toEqual([
+      400,
+      expect.stringMatching(/^operation must be one of /),
+    ]);
   });
 });
 
 describe('saving attributes', () => {
-  it('changes name, info, annotation and build, for the API as well', async () => {
+  it('updates name, info, annotation and genome build in both the form and the API', async () => {
     const { set, shown, forms } = await withDataset();
     const form = { name: ' Genes ', info: 'from a friend', annotation: 'check these', dbkey: 'hg38' };
     expect(await set('attributes', form)).toMatchObject({
@@ -119,21 +122,21 @@ describe('saving attributes', () => {
     expect(await core.log.vector(ana.account)).toEqual(before);
   });
 
-  it('refuses in words that the page shows, and then changes nothing', async () => {
+  it('rejects invalid values with a message for the page and changes nothing', async () => {
     const { set, shown } = await withDataset();
-    const refused = async (form: object) => {
+    const rejected = async (form: object) => {
       const { status, body } = await set('attributes', { name: 'new', ...form });
       expect([status, body.status]).toEqual([200, 'danger']);
       return body.message;
     };
-    expect(await refused({ name: '  ' })).toBe('name must not be empty.');
-    expect(await refused({ name: 7 })).toBe('name must be text, got a number.');
-    expect(await refused({ info: 'x'.repeat(5000) })).toBe('info must have at most 4096 characters, got 5000.');
-    expect(await refused({ dbkey: {} })).toMatch(/^dbkey must be text/);
+    expect(await rejected({ name: '  ' })).toBe('name must not be empty.');
+    expect(await rejected({ name: 7 })).toBe('name must be text, got a number.');
+    expect(await rejected({ info: 'x'.repeat(5000) })).toBe('info must have at most 4096 characters, got 5000.');
+    expect(await rejected({ dbkey: {} })).toMatch(/^dbkey must be text/);
     expect((await shown()).name).toBe('Pasted Entry');
   });
 
-  it('a build that no list has stays when something else is saved', async () => {
+  it('preserves an unlisted genome build when another attribute is saved', async () => {
     const { set, field, ana, id, shown } = await withDataset();
     await ana.put(`/api/datasets/${id}`, { genome_build: 'myGenome1' });
     const build = await field('dbkey');
@@ -144,7 +147,7 @@ describe('saving attributes', () => {
 });
 
 describe('the datatype', () => {
-  it('is changed, and with it what is known of columns, words and peek', async () => {
+  it('can be changed, which updates the column metadata, blurb and peek', async () => {
     const { set, shown, ana, history } = await withDataset();
     expect((await set('datatype', { datatype: 'tabular' })).body).toEqual({
       message: 'Changed the type to tabular.',
@@ -169,7 +172,7 @@ describe('the datatype', () => {
     });
   });
 
-  it('is changed in the same way by the API, for one and for many, and a copy has it', async () => {
+  it('can be changed through the API, singly or in bulk, and is inherited by copies', async () => {
     const { ana, history, id, shown } = await withDataset();
     const contents = `/api/histories/${history}/contents`;
     expect((await ana.put(`/api/datasets/${id}`, { file_ext: 'tabular' })).body.metadata_columns).toBe(4);
@@ -188,60 +191,62 @@ describe('the datatype', () => {
     });
   });
 
-  it('is detected from the bytes', async () => {
+  it('is detected from the content', async () => {
     const { set, shown } = await withDataset('>a\nACGT\n>b\nGG\n');
     expect((await set('datatype_detect')).body).toEqual({
       message: 'The type was detected and changed to fasta.',
       status: 'success',
     });
     expect(await shown()).toMatchObject({ file_ext: 'fasta', metadata_sequences: 2, misc_blurb: '2 sequences' });
-    expect((await set('datatype_detect')).body.message).toBe('The type was detected: it is fasta, as it was.');
+    expect((await set('datatype_detect')).body.message).toBe('The detected type is fasta, so nothing was changed.');
   });
 
-  it('is detected for whoever asks for "auto", one or many', async () => {
+  it('is detected when set to "auto", singly or in bulk', async () => {
     const { ana, history, id, shown } = await withDataset('name,age\nAnn,3\n"Lee, Bo",4\n');
     const items = [{ id, history_content_type: 'dataset' }];
     const change = { operation: 'change_datatype', params: { datatype: 'auto' }, items };
     expect((await ana.put(`/api/histories/${history}/contents/bulk`, change)).body).toMatchObject({ success_count: 1 });
     const csv = await shown();
     expect(csv).toMatchObject({ file_ext: 'csv', metadata_columns: 2 });
-    // Its peek has the cells that its reader has.
+    // The peek splits cells as a CSV parser does, so the quoted comma stays in one cell.
     expect(csv.peek).toContain('<td>Lee, Bo</td><td>4</td>');
     await ana.put(`/api/datasets/${id}`, { file_ext: 'txt' });
     expect((await ana.put(`/api/datasets/${id}`, { file_ext: 'auto' })).body.file_ext).toBe('csv');
   });
 
-  it('that is packed otherwise than the bytes is refused with the one that fits, for one and for many', async () => {
+  it('is rejected with a suggestion if it does not match the content’s compression, singly or in bulk', async () => {
     const { ana, history, id, jobs } = await withDataset('@r\nACGT\n+\nIIII\n');
     jobs.endsUploads = false;
     const pasted = (await ana.paste(history, 'x')).body;
-    const packed = pasted.outputs[0].id as string;
+    const compressed = pasted.outputs[0].id as string;
     await jobs.finish(ana.account, pasted.jobs[0].id, { output0: gzipSync('@r\nACGT\n+\nIIII\n') });
     const change = (dataset: string, datatype: string) => ana.put(`/api/datasets/${dataset}`, { datatype });
-    expect(await change(packed, 'fastqsanger')).toMatchObject({
+    expect(await change(compressed, 'fastqsanger')).toMatchObject({
       status: 400,
       body: {
         err_msg:
-          'The content of "Pasted Entry" is compressed with gzip, so its datatype cannot be fastqsanger. Choose fastqsanger.gz: tools get it packed or unpacked as they need it.',
+          'The content of "Pasted Entry" is compressed with gzip, so its datatype cannot be fastqsanger. Choose the datatype fastqsanger.gz. Tools receive the data compressed or uncompressed, as they need it.',
       },
     });
-    expect((await change(id, 'fastqsanger.gz')).body.err_msg).toMatch(/is not compressed, .* Choose fastqsanger:/);
-    const items = [packed, id].map((one) => ({ id: one, history_content_type: 'dataset' }));
+    expect((await change(id, 'fastqsanger.gz')).body.err_msg).toMatch(
+      /is not compressed, .* Choose the datatype fastqsanger\. /,
+    );
+    const items = [compressed, id].map((one) => ({ id: one, history_content_type: 'dataset' }));
     const many = { operation: 'change_datatype', params: { datatype: 'tabular' }, items };
     expect((await ana.put(`/api/histories/${history}/contents/bulk`, many)).body).toMatchObject({
       success_count: 1,
-      errors: [{ item: { id: packed }, error: expect.stringContaining('Choose tabular.gz') }],
+      errors: [{ item: { id: compressed }, error: expect.stringContaining('Choose the datatype tabular.gz') }],
     });
-    expect((await ana.get(`/api/datasets/${packed}`)).body.file_ext).toBe('txt');
+    expect((await ana.get(`/api/datasets/${compressed}`)).body.file_ext).toBe('txt');
     for (const datatype of ['fastqsanger.gz', 'data', 'bam']) {
-      expect((await change(packed, datatype)).body.file_ext).toBe(datatype);
+      expect((await change(compressed, datatype)).body.file_ext).toBe(datatype);
     }
   });
 
-  it('that does not exist is refused in words', async () => {
+  it('is rejected with a message if it is unknown', async () => {
     const { set, shown } = await withDataset();
     expect((await set('datatype', { datatype: 'nonsense' })).body).toEqual({
-      message: 'There is no datatype "nonsense". GET /api/datatypes lists them.',
+      message: 'There is no datatype "nonsense". GET /api/datatypes lists the available datatypes.',
       status: 'danger',
     });
     expect((await set('datatype')).body).toEqual({ message: 'datatype is missing.', status: 'danger' });
@@ -249,8 +254,8 @@ describe('the datatype', () => {
   });
 });
 
-describe('the columns of intervals', () => {
-  it('are set by hand, within the columns that there are, and read from the dataset again', async () => {
+describe('interval column assignments', () => {
+  it('can be set manually to existing columns, and auto-detected again', async () => {
     const { set, field, shown } = await withDataset();
     await set('datatype', { datatype: 'bed' });
     expect(await field('startCol')).toMatchObject({ type: 'select', value: '2', optional: false });
@@ -271,17 +276,20 @@ describe('the columns of intervals', () => {
     expect(await shown()).toMatchObject({ metadata_chromCol: 1, metadata_nameCol: 4, metadata_comment_lines: 1 });
   });
 
-  it('are no attributes of a text', async () => {
+  it('are ignored for a text dataset', async () => {
     const { set, shown } = await withDataset();
     await set('attributes', { name: 'text', chromCol: '2', columns: '9' });
     expect(await shown()).not.toHaveProperty('metadata_chromCol');
   });
 });
 
-it('what is not offered is refused in words, and changes nothing', async () => {
+it('rejects a conversion with a message and changes nothing', async () => {
   const { set, ana, core } = await withDataset();
   const before = await core.log.vector(ana.account);
   const { body } = await set('conversion', { target_type: 'bed' });
-  expect(body).toEqual({ message: expect.stringContaining('not offered on this node yet'), status: 'danger' });
+  expect(body).toEqual({
+    message: expect.stringContaining('cannot convert a dataset to another datatype'),
+    status: 'danger',
+  });
   expect(await core.log.vector(ana.account)).toEqual(before);
 });

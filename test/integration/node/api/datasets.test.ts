@@ -76,7 +76,7 @@ it('contents are filtered, ordered, paged and counted', async () => {
   expect(stats.body).toMatchObject({ stats: { total_matches: 3 }, contents: [{ hid: 1 }] });
 });
 
-it('what changed within the last minute before the asked time is answered too, for clocks that differ', async () => {
+it('the update_time filter allows one minute of clock skew', async () => {
   const { ana, contents } = await withDatasets('a');
   const [{ update_time }] = (await ana.get(contents)).body;
   const at = Date.parse(`${update_time}Z`);
@@ -96,7 +96,7 @@ it('a dataset is deleted, undeleted and purged; a purged one stays purged', asyn
   expect((await ana.get('/api/datasets?q=purged&qv=True')).body).toHaveLength(1);
 });
 
-it('a datatype that does not exist is refused, a known one is set', async () => {
+it('sets a known datatype and rejects an unknown one', async () => {
   const { ana, contents, ids } = await withDatasets('a');
   const url = `${contents}/${ids[0]}`;
   expect((await ana.put(url, { datatype: 'tabular' })).body).toMatchObject({
@@ -110,7 +110,7 @@ it('a datatype that does not exist is refused, a known one is set', async () => 
   });
 });
 
-it('bulk operations change what they can and say what they could not', async () => {
+it('bulk operations change the valid items and report errors for the rest', async () => {
   const { ana, contents, ids } = await withDatasets('a', 'b');
   const items = [...ids, '00000000000000ff'].map((id) => ({ id, history_content_type: 'dataset' }));
   const hidden = await ana.put(`${contents}/bulk`, { operation: 'hide', items });
@@ -128,7 +128,7 @@ it('bulk operations change what they can and say what they could not', async () 
   ]);
 });
 
-it('a copy has a new id and hid and the same bytes, also when the original is not finished', async () => {
+it('a copy has a new id and hid and the same content, even if the original is unfinished', async () => {
   const { ana, contents, ids, jobs, history } = await withDatasets('a\n');
   const copy = await ana.post(contents, { type: 'dataset', source: 'hda', content: ids[0] });
   expect(copy.body).toMatchObject({ hid: 2, state: 'ok', copied_from_history_dataset_association_id: ids[0] });
@@ -144,7 +144,7 @@ it('a copy has a new id and hid and the same bytes, also when the original is no
   ]);
 });
 
-it('a download has a name, a length, an entity tag and ranges', async () => {
+it('a download has a file name, length and ETag, and supports range requests', async () => {
   const { ana, contents, ids } = await withDatasets('0123456789');
   await ana.put(`${contents}/${ids[0]}`, { name: 'a "b" ü/c' });
   const whole = await ana.get(`${contents}/${ids[0]}/display?to_ext=txt`);
@@ -165,7 +165,7 @@ it('a download has a name, a length, an entity tag and ranges', async () => {
     status: 304,
     text: '',
   });
-  // As it comes back from a proxy that compresses, and from a cache that has several.
+  // A compressing proxy sends a weak ETag back, and a cache may send several ETags.
   for (const known of [`W/${etag}`, `"another", W/${etag}`, '*']) {
     expect((await ana.get(`/datasets/${ids[0]}/display`, { 'if-none-match': known })).status, known).toBe(304);
   }
@@ -178,7 +178,7 @@ it('a download has a name, a length, an entity tag and ranges', async () => {
   expect([part.status, part.headers['content-length'], part.headers['content-range']]).toEqual([200, '10', undefined]);
 });
 
-it('a page inside a dataset can run nothing in our origin', async () => {
+it('sandboxes HTML datasets so that they cannot run scripts in the node’s origin', async () => {
   const { ana, ids } = await withDatasets('<html><script>alert(1)</script></html>');
   const shown = await ana.get(`/datasets/${ids[0]}/display/?preview=True`);
   expect(shown.headers['content-type']).toBe('text/html; charset=utf-8');
@@ -187,7 +187,7 @@ it('a page inside a dataset can run nothing in our origin', async () => {
   expect(shown.headers['x-content-type-options']).toBe('nosniff');
 });
 
-it('a long text is previewed in part, and what is no text is not shown as one', async () => {
+it('truncates the preview of a long text, and does not preview binary data as text', async () => {
   const { ana, contents, ids } = await withDatasets('line of text\n'.repeat(100_000));
   const preview = await ana.get(`/datasets/${ids[0]}/display/?preview=True`);
   expect(preview.text.length).toBe(1_000_000);
@@ -202,19 +202,19 @@ it('a long text is previewed in part, and what is no text is not shown as one', 
   expect((await ana.get(`/datasets/${ids[0]}/display/?preview=True`)).text).toContain('cannot be shown as text');
 });
 
-it('a piece of a table ends with a line, however little was asked for', async () => {
+it('a table chunk ends at a line boundary, however small the requested size', async () => {
   const { ana, ids } = await withDatasets('a longer line\nb\nlast');
-  const pieces: string[] = [];
+  const chunks: string[] = [];
   for (let offset = 0; offset < 20; ) {
-    const piece = (await ana.get(`/datasets/${ids[0]}/display?offset=${offset}&ck_size=3`)).body;
-    pieces.push(piece.ck_data);
-    offset += piece.ck_data.length;
-    expect(piece).toMatchObject({ offset });
+    const chunk = (await ana.get(`/datasets/${ids[0]}/display?offset=${offset}&ck_size=3`)).body;
+    chunks.push(chunk.ck_data);
+    offset += chunk.ck_data.length;
+    expect(chunk).toMatchObject({ offset });
   }
-  expect(pieces).toEqual(['a longer line\n', 'b\n', 'last']);
+  expect(chunks).toEqual(['a longer line\n', 'b\n', 'last']);
 });
 
-it('a dataset without content says why', async () => {
+it('explains why a dataset has no content to display', async () => {
   const { ana, history, jobs } = await withDatasets();
   jobs.endsUploads = false;
   const running = (await ana.paste(history, 'x')).body;
@@ -226,21 +226,21 @@ it('a dataset without content says why', async () => {
   expect(display).toMatchObject({ status: 404, body: { err_msg: expect.stringContaining('The disk was full.') } });
 });
 
-it('what this node does with a job shows as the state of its outputs', async () => {
+it('outputs show the local state of their job', async () => {
   const { ana, history, jobs } = await withDatasets();
   jobs.endsUploads = false;
-  const { outputs, jobs: made } = (await ana.paste(history, 'x')).body;
+  const { outputs, jobs: created } = (await ana.paste(history, 'x')).body;
   const state = async () => (await ana.get(`/api/datasets/${outputs[0].id}`)).body.state;
   expect(await state()).toBe('new');
   for (const local of ['queued', 'running', 'paused'] as const) {
-    jobs.setLocal(ana.account, made[0].id, { state: local, reason: local });
+    jobs.setLocal(ana.account, created[0].id, { state: local, reason: local });
     expect(await state()).toBe(local);
   }
-  await jobs.cancel(ana.account, made[0].id);
+  await jobs.cancel(ana.account, created[0].id);
   expect(await state()).toBe('discarded');
 });
 
-it('nobody reaches a dataset through another history or another account', async () => {
+it('denies access to a dataset through another history or account', async () => {
   const { ana, user, ids } = await withDatasets('secret');
   const other = (await ana.post('/api/histories', { name: 'other' })).body.id;
   expect((await ana.get(`/api/histories/${other}/contents/${ids[0]}`)).status).toBe(404);
@@ -248,8 +248,8 @@ it('nobody reaches a dataset through another history or another account', async 
   const bob = await user('bob');
   await ana.put(`/api/datasets/${ids[0]}/permissions`, { action: 'make_private' });
   for (const path of ['', '/display', '/get_content_as_text', '/storage', '/parameters_display']) {
-    const refused = await bob.get(`/api/datasets/${ids[0]}${path}`);
-    expect([refused.status, refused.text.includes('secret')]).toEqual([403, false]);
+    const rejected = await bob.get(`/api/datasets/${ids[0]}${path}`);
+    expect([rejected.status, rejected.text.includes('secret')]).toEqual([403, false]);
   }
   expect((await bob.put(`/api/datasets/${ids[0]}`, { name: 'x' })).status).toBe(404);
   expect((await bob.delete(`/api/datasets/${ids[0]}`)).status).toBe(404);
@@ -271,7 +271,7 @@ it('datasets of all histories are listed, newest first', async () => {
   expect(await listed('q=tool_id&qv=cat1')).toEqual([]);
 });
 
-it('lists and pairs are made, shown, changed and deleted', async () => {
+it('creates, shows, updates and deletes lists and pairs', async () => {
   const { ana, contents, ids, history } = await withDatasets('f', 'r');
   const pair = {
     type: 'dataset_collection',
@@ -282,8 +282,8 @@ it('lists and pairs are made, shown, changed and deleted', async () => {
       { name: 'reverse', src: 'hda', id: ids[1] },
     ],
   };
-  const made = await ana.post(contents, pair);
-  expect(made).toMatchObject({
+  const created = await ana.post(contents, pair);
+  expect(created).toMatchObject({
     status: 200,
     body: {
       hid: 3,
@@ -295,9 +295,9 @@ it('lists and pairs are made, shown, changed and deleted', async () => {
       ],
     },
   });
-  const { id } = made.body;
+  const { id } = created.body;
   expect((await ana.get(contents)).body[2]).toMatchObject({ id, history_content_type: 'dataset_collection' });
-  expect((await ana.get(`/api/dataset_collections/${id}?instance_type=history`)).body).toEqual(made.body);
+  expect((await ana.get(`/api/dataset_collections/${id}?instance_type=history`)).body).toEqual(created.body);
   expect((await ana.get(`/api/dataset_collections/${id}/contents/${id}`)).body).toHaveLength(2);
   expect((await ana.put(`${contents}/dataset_collections/${id}`, { visible: false })).body.visible).toBe(false);
   expect((await ana.delete(`${contents}/dataset_collections/${id}`)).body.deleted).toBe(true);

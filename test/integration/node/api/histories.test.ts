@@ -4,27 +4,30 @@ import { closeTestApis, MASTER_KEY, openTestApi } from '../../../fixtures/node/a
 
 afterEach(closeTestApis);
 
-it('a history is made, renamed, deleted, undeleted and purged', async () => {
+it('creates, renames, deletes, undeletes and purges a history', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
-  const made = await ana.post('/api/histories', { name: 'first' });
-  expect(made).toMatchObject({ status: 200, body: { name: 'first', state: 'new', model_class: 'History', count: 0 } });
-  const url = `/api/histories/${made.body.id}`;
-  expect(made.body.url).toBe(url);
+  const created = await ana.post('/api/histories', { name: 'first' });
+  expect(created).toMatchObject({
+    status: 200,
+    body: { name: 'first', state: 'new', model_class: 'History', count: 0 },
+  });
+  const url = `/api/histories/${created.body.id}`;
+  expect(created.body.url).toBe(url);
 
   const renamed = await ana.put(url, { name: 'second', annotation: 'why', tags: ['b', 'a'] });
   expect(renamed.body).toMatchObject({ name: 'second', annotation: 'why', tags: ['b', 'a'] });
   expect((await ana.delete(url)).body).toMatchObject({ deleted: true, purged: false });
   expect((await ana.get('/api/histories')).body).toEqual([]);
   expect((await ana.get('/api/histories?q=deleted&qv=True&q=purged&qv=False')).body).toHaveLength(1);
-  expect((await ana.post(`/api/histories/deleted/${made.body.id}/undelete`)).body).toMatchObject({ deleted: false });
+  expect((await ana.post(`/api/histories/deleted/${created.body.id}/undelete`)).body).toMatchObject({ deleted: false });
   expect((await ana.get('/api/histories')).body).toHaveLength(1);
   expect((await ana.delete(url, { purge: true })).body).toMatchObject({ deleted: true, purged: true });
-  const undeleted = await ana.post(`/api/histories/deleted/${made.body.id}/undelete`);
+  const undeleted = await ana.post(`/api/histories/deleted/${created.body.id}/undelete`);
   expect(undeleted).toMatchObject({ status: 409, body: { err_code: 409001 } });
 });
 
-it('lists are filtered, ordered and paged, and say how many there are', async () => {
+it('filters, orders, pages and counts histories', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   for (const name of ['cherry', 'apple', 'banana']) await ana.post('/api/histories', { name });
@@ -52,7 +55,7 @@ it('lists are filtered, ordered and paged, and say how many there are', async ()
   }
 });
 
-it('ids of others are refused by what they are: malformed, unknown, not accessible, not owned', async () => {
+it('returns distinct errors for malformed, unknown, inaccessible and unowned history ids', async () => {
   const { user, anonymous } = await openTestApi();
   const [ana, bob, root] = [await user('ana'), await user('bob'), await user('root', { admin: true })];
   const { id } = (await ana.post('/api/histories', { name: 'mine' })).body;
@@ -107,7 +110,7 @@ it('a published history can be found and read by everybody, and copied by a user
   expect((await bob.get(`/api/datasets/${item.id}/display`)).text).toBe('shared text\n');
 });
 
-it('a purged history takes its datasets with it', async () => {
+it('purging a history purges its datasets', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   const { id } = (await ana.post('/api/histories', { name: 'a' })).body;
@@ -118,7 +121,7 @@ it('a purged history takes its datasets with it', async () => {
   expect((await ana.get(`/api/datasets/${dataset}`)).body).toMatchObject({ purged: true, deleted: true });
 });
 
-it('the poll answers null until something in the history has changed', async () => {
+it('the history poll returns null until the history changes', async () => {
   const { user, anonymous, jobs } = await openTestApi({ requireLogin: true });
   expect(await anonymous.get('/history/current_history_json')).toMatchObject({ status: 200, text: 'null' });
   const ana = await user('ana');
@@ -140,7 +143,7 @@ it('the poll answers null until something in the history has changed', async () 
   expect((await poll(third.body.update_time)).body).toMatchObject({ id: first.body.id });
 });
 
-it('the poll sees the next change after a burst in which changes shared their times', async () => {
+it('the history poll detects a change after a burst of changes with identical timestamps', async () => {
   const { user, core } = await openTestApi();
   const ana = await user('ana');
   const { id } = (await ana.get('/history/current_history_json')).body;
@@ -158,7 +161,7 @@ it('the poll sees the next change after a burst in which changes shared their ti
   expect(polled.update_time > since).toBe(true);
 });
 
-it('the client’s own form renames a history, of hers only', async () => {
+it('the client’s rename form works only for the history’s owner', async () => {
   const { user } = await openTestApi();
   const [ana, ben] = [await user('ana'), await user('ben')];
   const { id, name } = (await ana.get('/history/current_history_json')).body;
@@ -167,12 +170,12 @@ it('the client’s own form renames a history, of hers only', async () => {
   expect((await ana.put(form, { name: ' Phages ' })).body.status).toBe('success');
   expect((await ana.get(`/api/histories/${id}`)).body.name).toBe('Phages');
   expect((await ana.put(form, { name: ' ' })).status).toBe(400);
-  for (const refused of [await ben.get(form), await ben.put(form, { name: 'mine' })]) {
-    expect(refused.status).toBeGreaterThanOrEqual(403);
+  for (const rejected of [await ben.get(form), await ben.put(form, { name: 'mine' })]) {
+    expect(rejected.status).toBeGreaterThanOrEqual(403);
   }
 });
 
-it('another history becomes the current one, and a deleted one is current no more', async () => {
+it('switches the current history, and falls back to another when it is deleted', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   const first = (await ana.get('/history/current_history_json')).body;
@@ -187,7 +190,7 @@ it('another history becomes the current one, and a deleted one is current no mor
   expect((await ana.get('/api/histories/most_recently_used')).body.id).toBe(first.id);
 });
 
-it('a batch is deleted whole or not at all', async () => {
+it('a batch deletion deletes all of the histories or none', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   const ids: string[] = [];
@@ -203,7 +206,7 @@ it('a batch is deleted whole or not at all', async () => {
   expect((await ana.get('/api/histories/count')).body).toBe(1);
 });
 
-it('tags are added one by one, and an archived history leaves the list', async () => {
+it('adds tags individually, and omits archived histories from the list', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   const { id } = (await ana.post('/api/histories', { name: 'a' })).body;

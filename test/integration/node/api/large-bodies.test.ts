@@ -1,4 +1,7 @@
-/** What is refused before all of it was sent is answered all the same: over a real socket, and without looking early. */
+/**
+ * Tests over a real socket that a request rejected before its body has arrived still gets its response, even if the
+ * client reads nothing until it has sent the whole body.
+ */
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -7,20 +10,20 @@ afterEach(closeTestApis);
 
 const MIB = 2 ** 20;
 
-/** Sends head and body, all of it, then reads: as `requests` and many others do. */
+/** Sends the headers and the entire body before reading the response, as Python's `requests` does. */
 function sendAll(url: string, head: string[], body: Buffer): Promise<{ status: number; body: { err_code: number } }> {
   const { hostname, port } = new URL(url);
   return new Promise((resolve, reject) => {
     const socket = connect(Number(port), hostname);
-    const got: Buffer[] = [];
+    const received: Buffer[] = [];
     socket.once('error', reject);
     socket.pause();
     socket.write(`${head.join('\r\n')}\r\nHost: ${hostname}:${port}\r\n\r\n`);
     socket.write(body, (error) => {
       if (error) return reject(error);
       socket.on('data', (chunk: Buffer) => {
-        got.push(chunk);
-        const text = Buffer.concat(got).toString('latin1');
+        received.push(chunk);
+        const text = Buffer.concat(received).toString('latin1');
         const split = text.indexOf('\r\n\r\n');
         const length = /content-length: (\d+)/i.exec(text)?.[1];
         if (split < 0 || length === undefined || text.length < split + 4 + Number(length)) return;
@@ -44,7 +47,7 @@ function chunked(bytes: Buffer): Buffer {
   return Buffer.concat([...parts, Buffer.from('0\r\n\r\n')]);
 }
 
-async function listening(change: Parameters<typeof openTestApi>[0] = {}) {
+async function startServer(change: Parameters<typeof openTestApi>[0] = {}) {
   const api = await openTestApi(change);
   const { url } = await api.server.start();
   const ana = await api.user('ana');
@@ -53,8 +56,8 @@ async function listening(change: Parameters<typeof openTestApi>[0] = {}) {
 
 const json = Buffer.from(JSON.stringify({ name: 'x'.repeat(17 * MIB) }));
 
-it('a JSON body of 17 MiB gets 413, whether its length was told or not', async () => {
-  const { url, ana } = await listening();
+it('returns 413 for a 17 MiB JSON body, with or without Content-Length', async () => {
+  const { url, ana } = await startServer();
   const head = ['POST /api/histories HTTP/1.1', `x-api-key: ${ana.key}`, 'content-type: application/json'];
   for (const [length, body] of [
     [`content-length: ${json.length}`, json],
@@ -72,8 +75,8 @@ it('a JSON body of 17 MiB gets 413, whether its length was told or not', async (
   expect((await ana.get('/api/histories')).body).toEqual([]);
 });
 
-it('a large body of a stranger, or for nothing, gets its answer', async () => {
-  const { url, ana } = await listening();
+it('responds to a large request with an invalid API key or an unknown path', async () => {
+  const { url, ana } = await startServer();
   const length = [`content-length: ${json.length}`, 'content-type: application/octet-stream'];
   expect(await sendAll(url, ['POST /api/histories HTTP/1.1', 'x-api-key: wrong', ...length], json)).toMatchObject({
     status: 401,
@@ -84,17 +87,17 @@ it('a large body of a stranger, or for nothing, gets its answer', async () => {
 });
 
 it('a form whose file is too large gets 413', async () => {
-  const { url, ana } = await listening({ 'uploads.sizeMaxBytes': 1000 });
+  const { url, ana } = await startServer({ 'uploads.sizeMaxBytes': 1000 });
   const head = 'POST /api/tools/fetch HTTP/1.1';
   const open = '--b\r\nContent-Disposition: form-data; name="files_0|file_data"; filename="a"\r\n\r\n';
   const body = Buffer.concat([Buffer.from(open), Buffer.alloc(17 * MIB, 65), Buffer.from('\r\n--b--\r\n')]);
   const fields = [`x-api-key: ${ana.key}`, 'content-type: multipart/form-data; boundary=b'];
-  const answer = await sendAll(url, [head, ...fields, `content-length: ${body.length}`], body);
-  expect(answer).toMatchObject({ status: 413, body: { err_code: 413001 } });
+  const response = await sendAll(url, [head, ...fields, `content-length: ${body.length}`], body);
+  expect(response).toMatchObject({ status: 413, body: { err_code: 413001 } });
 });
 
-it('an upload in pieces that is too large, or that nobody began, gets its answer', async () => {
-  const { url, ana } = await listening({ 'uploads.sizeMaxBytes': 1000 });
+it('responds to a resumable upload that is too large or was never created', async () => {
+  const { url, ana } = await startServer({ 'uploads.sizeMaxBytes': 1000 });
   const tus = ['tus-resumable: 1.0.0', `x-api-key: ${ana.key}`, 'content-type: application/offset+octet-stream'];
   const body = Buffer.alloc(17 * MIB, 65);
   const length = `content-length: ${body.length}`;

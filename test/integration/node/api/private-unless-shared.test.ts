@@ -1,4 +1,4 @@
-/** The paths by which another user reaches a dataset, and the ones that must not open it. */
+/** Tests which kinds of sharing give another user access to a dataset, and which must not. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
@@ -31,7 +31,7 @@ async function setUp() {
 }
 
 describe('a sharing link', () => {
-  it('opens a history only to the session that presented it, until the slug changes', async () => {
+  it('grants access to a history only to the session that visited the link, until the slug changes', async () => {
     const { ana, bob, browser, url, dataset } = await setUp();
     // Enabling the link lifts this restriction, which must not make the dataset public.
     await permit(ana, dataset, { action: 'make_private' });
@@ -49,7 +49,7 @@ describe('a sharing link', () => {
     expect(await reads(invited)).toEqual([403, 403]);
   });
 
-  it('does not open the owner’s other links', async () => {
+  it('does not grant access to the owner’s other link-shared histories', async () => {
     const { ana, bob, url } = await setUp();
     const other = `/api/histories/${await newHistory(ana, 'Other')}`;
     for (const one of [url, other]) await ana.put(`${one}/enable_link_access`);
@@ -62,7 +62,7 @@ describe('a reference', () => {
   it.each([
     ['/api/pages', (id: string) => ({ content_format: 'markdown', content: `dataset(history_dataset_id=${id})` })],
     ['/api/visualizations', (id: string) => ({ type: 'igv', config: { dataset_id: id } })],
-  ])('in %s opens a dataset only while the owner’s current revision is shared', async (path, embedding) => {
+  ])('in %s grants access to a dataset only while the owner’s current revision is shared', async (path, embedding) => {
     const { ana, bob, dataset, job } = await setUp();
     const create = async (user: TestUser) =>
       `${path}/${(await user.post(path, { title: 'Results', ...embedding(dataset) })).body.id}`;
@@ -99,7 +99,7 @@ describe('a reference', () => {
     expect((await ana.post(`/api/visualizations?import_id=${id}`)).status).toBe(200);
   });
 
-  it('in a shared collection opens an element that is in another history', async () => {
+  it('in a shared collection grants access to an element in another history', async () => {
     const { ana, bob, dataset } = await setUp();
     const shared = await newHistory(ana, 'Shared');
     await ana.put(`/api/histories/${shared}/publish`);
@@ -114,14 +114,14 @@ describe('a reference', () => {
 });
 
 describe('roles', () => {
-  it('admit a reader to the dataset that they were chosen for, but not to copies that inherit them', async () => {
+  it('grant access to the dataset that they were set on, but not to copies that inherit them', async () => {
     const { ana, bob, role, history, dataset } = await setUp();
     await permit(ana, dataset, { access_ids: [role] });
     const [own, imported] = [await copy(ana, dataset, history), await copy(bob, dataset, await newHistory(bob))];
     expect([...(await statuses(bob, [dataset, own])), await status(ana, imported)]).toEqual([200, 403, 403]);
   });
 
-  it('admit a reader when they are the history’s default, but an empty form opens nothing', async () => {
+  it('grant access when they are the history’s default, but saving an empty form grants none', async () => {
     const { ana, bob, role, history, dataset } = await setUp();
     const uploadWith = async (DATASET_ACCESS: string[]) => {
       await ana.put(`/history/permissions?id=${history}`, { DATASET_ACCESS });
@@ -132,7 +132,7 @@ describe('roles', () => {
     expect([saved.body.status, await status(bob, dataset)]).toEqual(['success', 403]);
   });
 
-  it('that came from sharing a history end with the sharing', async () => {
+  it('that were added by sharing a history stop granting access when it is unshared', async () => {
     const { ana, bob, url, dataset } = await setUp();
     await permit(ana, dataset, { action: 'make_private' });
     await ana.put(`${url}/share_with_users`, { user_ids: [bob.account], share_option: 'make_accessible_to_shared' });
@@ -141,7 +141,7 @@ describe('roles', () => {
     expect(await status(bob, dataset)).toBe(403);
   });
 
-  it('that 0.2.0 cleared by its form or by sharing with a user open nothing', async () => {
+  it('that 0.2.0 cleared through its form or by sharing with a user do not make a dataset public', async () => {
     const { ana, bob, anonymous, url, dataset, storeOld } = await setUp();
     await storeOld({ id: dataset, access: [], manage: [ana.account] });
     expect(await status(anonymous, dataset)).toBe(403);
@@ -150,7 +150,7 @@ describe('roles', () => {
     expect(await status(anonymous, dataset)).toBe(403);
   });
 
-  it('that 0.2.0 stored still admit readers, unless a sharing link may have set them', async () => {
+  it('that 0.2.0 stored still grant access, unless a sharing link may have set them', async () => {
     const { ana, bob, anonymous, role, url, dataset, storeOld } = await setUp();
     await storeOld({ id: dataset, access: [role] });
     expect([await status(bob, dataset), await status(anonymous, dataset)]).toEqual([200, 403]);
@@ -161,45 +161,48 @@ describe('roles', () => {
   });
 });
 
-describe('a restriction', () => {
+describe('an access restriction', () => {
   async function withCopies() {
-    const world = await setUp();
-    const { ana, root, dataset } = world;
+    const fixture = await setUp();
+    const { ana, root, dataset } = fixture;
     const shared = await newHistory(ana, 'Shared');
     const first = await copy(ana, dataset, shared);
     const second = await copy(ana, first, shared);
     await ana.put(`/api/histories/${shared}/publish`);
     const folder = (await root.post('/api/libraries', { name: 'Open' })).body.root_folder_id;
     const inLibrary = (await root.post(`/api/folders/${folder}/contents`, { from_hda_id: second })).body.id;
-    expect(await statuses(world.bob, [first, second, inLibrary])).toEqual([200, 200, 200]);
-    return { ...world, first, second, inLibrary };
+    expect(await statuses(fixture.bob, [first, second, inLibrary])).toEqual([200, 200, 200]);
+    return { ...fixture, first, second, inLibrary };
   }
 
-  it.each(['original', 'copy', 'history'])('of the %s reaches earlier copies and library copies', async (what) => {
-    const { ana, bob, history, dataset, first, second, inLibrary } = await withCopies();
-    const imported = await copy(bob, first, await newHistory(bob));
-    if (what === 'history') await ana.post('/history/make_private', { history_id: history });
-    else await permit(ana, what === 'copy' ? second : dataset, { action: 'make_private' });
-    expect(await statuses(bob, [first, second, inLibrary, imported])).toEqual([403, 403, 403, 200]);
-    expect((await ana.get(`/api/datasets/${first}`)).body.permissions.access).toEqual([ana.account]);
-    await permit(ana, dataset, { action: 'remove_restrictions' });
-    expect(await statuses(bob, [dataset, first, second, inLibrary])).toEqual([200, 403, 403, 403]);
-  });
+  it.each(['original', 'copy', 'history'])(
+    'on the %s also applies to earlier copies and library copies',
+    async (what) => {
+      const { ana, bob, history, dataset, first, second, inLibrary } = await withCopies();
+      const imported = await copy(bob, first, await newHistory(bob));
+      if (what === 'history') await ana.post('/history/make_private', { history_id: history });
+      else await permit(ana, what === 'copy' ? second : dataset, { action: 'make_private' });
+      expect(await statuses(bob, [first, second, inLibrary, imported])).toEqual([403, 403, 403, 200]);
+      expect((await ana.get(`/api/datasets/${first}`)).body.permissions.access).toEqual([ana.account]);
+      await permit(ana, dataset, { action: 'remove_restrictions' });
+      expect(await statuses(bob, [dataset, first, second, inLibrary])).toEqual([200, 403, 403, 403]);
+    },
+  );
 
-  it('that 0.2.0 stored reaches the owner’s earlier copies', async () => {
+  it('that 0.2.0 stored also applies to the owner’s earlier copies', async () => {
     const { ana, bob, dataset, first, second, storeOld } = await withCopies();
     await storeOld({ id: dataset, access: [ana.account] });
     expect(await statuses(bob, [first, second])).toEqual([403, 403]);
   });
 
-  it('by a manager of a copy leaves its original open', async () => {
+  it('set by the manager of a copy leaves the original accessible', async () => {
     const { ana, bob, anonymous, role, first, second } = await withCopies();
     await permit(ana, second, { manage_ids: [role] });
     await permit(bob, second, { action: 'make_private' });
     expect(await statuses(anonymous, [first, second])).toEqual([200, 403]);
   });
 
-  it('is not needed to close deleted or purged data', async () => {
+  it('is not needed to hide deleted or purged data', async () => {
     const { ana, bob, root, url, dataset, first, inLibrary } = await withCopies();
     await permit(ana, dataset, { action: 'remove_restrictions' });
     await ana.delete(url);
@@ -209,7 +212,7 @@ describe('a restriction', () => {
     expect((await bob.get(`/api/datasets/${first}`)).body.peek).not.toContain('ACGT');
   });
 
-  it('of an imported copy leaves the library’s dataset open', async () => {
+  it('on an imported copy leaves the library dataset accessible', async () => {
     const { bob, root, anonymous, inLibrary } = await withCopies();
     for (const user of [bob, root]) {
       await permit(user, await copy(user, inLibrary, await newHistory(user), 'library'), { action: 'make_private' });
@@ -217,7 +220,7 @@ describe('a restriction', () => {
     expect(await status(anonymous, inLibrary)).toBe(200);
   });
 
-  it('by default applies to every kind of import', async () => {
+  it('in the user’s default permissions applies to every kind of import', async () => {
     const { ana, bob, url, history, dataset, inLibrary } = await withCopies();
     await permit(ana, dataset, { action: 'remove_restrictions' });
     await ana.put(`${url}/publish`);
@@ -234,7 +237,7 @@ describe('a restriction', () => {
   });
 });
 
-it('the audit log has the reads of other users’ data, but not the owner’s reads or refusals', async () => {
+it('the audit log records reads of other users’ data, but not the owner’s reads or denied requests', async () => {
   const { ana, bob, root, core, url, history, dataset } = await setUp();
   for (const user of [ana, bob, root]) await status(user, dataset);
   await ana.put(`${url}/publish`);
@@ -245,7 +248,7 @@ it('the audit log has the reads of other users’ data, but not the owner’s re
   ]);
 });
 
-it('a purged user’s address leaves other users’ sharing lists', async () => {
+it('removes a purged user’s e-mail address from other users’ sharing lists', async () => {
   const { ana, bob, root, url } = await setUp();
   expect((await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] })).text).toContain('bob@example.org');
   for (const purge of [false, true]) await root.delete(`/api/users/${bob.account}`, { purge });

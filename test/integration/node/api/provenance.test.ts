@@ -1,4 +1,4 @@
-/** Archives in the layouts that Galaxy writes, export links, and jobs that pass through a library. */
+/** Tests job provenance in archives written by Galaxy, in export links and in datasets copied through a library. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { tar } from '../../../support/tar.js';
 
 afterEach(closeTestApis);
 
-async function imported(lists: Record<string, object[]>, file: Buffer = Buffer.from('a\n')) {
+async function importArchive(lists: Record<string, object[]>, file: Buffer = Buffer.from('a\n')) {
   const api = await openTestApi();
   const ana = await api.user('ana');
   const load = async (bytes: Buffer) => {
@@ -39,7 +39,7 @@ const dataset = (hid: number, more = {}) => ({
   file_name: 'datasets/file',
   ...more,
 });
-const OF_19_01 = {
+const ARCHIVE_19_01 = {
   datasets: [dataset(1), dataset(2, { designation: 'out_file1' })],
   jobs: [
     {
@@ -53,8 +53,8 @@ const OF_19_01 = {
   ],
 };
 
-it('reads the jobs of Galaxy 19.01, and lists no others for the history', async () => {
-  const { ana, history, items } = await imported(OF_19_01);
+it('imports the jobs of a Galaxy 19.01 archive, and lists only those for the history', async () => {
+  const { ana, history, items } = await importArchive(ARCHIVE_19_01);
   expect((await ana.get(`/api/jobs/${items[1].creating_job}`)).body).toMatchObject({
     params: { label: '"1.10"' },
     inputs: { input1: { id: items[0].id } },
@@ -63,7 +63,7 @@ it('reads the jobs of Galaxy 19.01, and lists no others for the history', async 
   expect((await ana.get(`/api/jobs?history_id=${history}`)).body).toMatchObject([{ tool_id: 'cat1' }]);
 });
 
-it('reads a copied run over a collection, whose keys repeat between Galaxy’s tables', async () => {
+it('imports copied map-over jobs from an archive whose ids repeat across Galaxy’s tables', async () => {
   const list = (key: number, datasets: number[]) => ({
     encoded_id: key,
     hid: 4 + key,
@@ -78,7 +78,7 @@ it('reads a copied run over a collection, whose keys repeat between Galaxy’s t
       })),
     },
   });
-  const { ana, url, items } = await imported({
+  const { ana, url, items } = await importArchive({
     datasets: [1, 2, 3, 4].map((id) =>
       dataset(id, { encoded_id: id, visible: false, copied_from_history_dataset_association_id_chain: [10 + id] }),
     ),
@@ -101,8 +101,8 @@ it('reads a copied run over a collection, whose keys repeat between Galaxy’s t
   expect(JSON.stringify(steps)).not.toContain('chromInfo');
 });
 
-it('a deleted dataset keeps its place and its job', async () => {
-  const { ana, url, items, roundTrip } = await imported(OF_19_01);
+it('a deleted dataset retains its hid and job after export and import', async () => {
+  const { ana, url, items, roundTrip } = await importArchive(ARCHIVE_19_01);
   await ana.delete(`${url}/contents/${items[1].id}`);
   expect((await roundTrip()).items[1]).toMatchObject({
     hid: 2,
@@ -113,8 +113,8 @@ it('a deleted dataset keeps its place and its job', async () => {
   });
 });
 
-it('an export has a job, and its link opens only what the reader may read', async () => {
-  const { ana, app, url, items } = await imported(OF_19_01);
+it('an export has a job, and its link includes only data that the reader may access', async () => {
+  const { ana, app, url, items } = await importArchive(ARCHIVE_19_01);
   const first = (await ana.put(`${url}/exports`, { gzip: false })).body;
   expect((await ana.get(`/api/jobs/${first.job_id}`)).body.state).toBe('ok');
   expect((await ana.request('PUT', `${url}/exports`, undefined)).body).toEqual(first);
@@ -130,8 +130,8 @@ it('an export has a job, and its link opens only what the reader may read', asyn
   expect((await app.inject(link)).statusCode).toBe(403);
 });
 
-it('a job passes through another user’s library without its private input', async () => {
-  const { ana, user, items } = await imported(OF_19_01);
+it('a dataset copied through a library retains its job but hides the job’s private input', async () => {
+  const { ana, user, items } = await importArchive(ARCHIVE_19_01);
   const [root, bob] = [await user('root', { admin: true }), await user('bob')];
   const library = (await root.post('/api/libraries', { name: 'Results' })).body;
   await root.post(`/api/libraries/${library.id}/permissions`, {
@@ -146,7 +146,7 @@ it('a job passes through another user’s library without its private input', as
   expect(JSON.stringify(job)).not.toContain(items[0].id);
 });
 
-itWith('samtools')('an imported BAM gets an index that answers as that of samtools does', async () => {
+itWith('samtools')('an imported BAM file gets an index that gives the same results as a samtools index', async () => {
   const { path: cwd, remove } = scratchFolder('galaxy-bam-');
   onTestFinished(remove);
   const samtools = (line: string, input = '') => execFileSync('samtools', line.split(' '), { cwd, input }).toString();
@@ -159,19 +159,19 @@ itWith('samtools')('an imported BAM gets an index that answers as that of samtoo
   samtools('sort -o reads.bam -', sam);
   samtools('index reads.bam');
   const regions = ['b', 'c', '*', ...Array.from({ length: 30 }, (_, n) => `a:${1 + n * 180_224}-${n * 181_000 + 50}`)];
-  const answers = () => [samtools('idxstats reads.bam'), samtools(`view reads.bam ${regions.join(' ')}`)];
-  const expected = answers();
+  const queryIndex = () => [samtools('idxstats reads.bam'), samtools(`view reads.bam ${regions.join(' ')}`)];
+  const expected = queryIndex();
   const lists = { datasets: [dataset(1, { extension: 'bam' })] };
   const bam = readFileSync(join(cwd, 'reads.bam'));
-  const { items, bytes, roundTrip } = await imported(lists, bam);
+  const { items, bytes, roundTrip } = await importArchive(lists, bam);
   for (const { id } of [items[0], (await roundTrip()).items[0]]) {
     writeFileSync(join(cwd, 'reads.bam.bai'), await bytes(`/api/datasets/${id}/metadata_file?metadata_file=bam_index`));
-    expect(answers()).toEqual(expected);
+    expect(queryIndex()).toEqual(expected);
   }
   samtools('view -o unsorted.bam -', sam);
   for (const bad of [readFileSync(join(cwd, 'unsorted.bam')), bam.subarray(0, 50_000)]) {
-    expect((await imported(lists, bad)).items).toMatchObject([
-      { meta_files: [], misc_info: expect.stringContaining('No index') },
+    expect((await importArchive(lists, bad)).items).toMatchObject([
+      { meta_files: [], misc_info: expect.stringContaining('could not be indexed') },
     ]);
   }
 });

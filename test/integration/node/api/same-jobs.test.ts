@@ -1,4 +1,4 @@
-/** Jobs that were run before: found again by their inputs, and run again in their own place. */
+/** Tests finding earlier jobs by their inputs, reusing their results (the job cache) and replacing failed jobs. */
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { hasIdenticalInputs } from '../../../../node/data/datasets/same-inputs.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
@@ -14,7 +14,7 @@ beforeAll(async () => {
 afterEach(closeTestApis);
 afterAll(removeCollectionTools);
 
-async function world() {
+async function setUp() {
   const api = await openTestApi({}, createDatatypes(), toolbox);
   api.jobs.toolbox = toolbox;
   const ana = await api.user('ana');
@@ -29,15 +29,15 @@ async function world() {
   const run = (tool_id: string, inputs: object) => ana.post('/api/tools', { history_id: history, tool_id, inputs });
   const found = async (tool_id: string, inputs: object) =>
     (await ana.post('/api/jobs/search', { tool_id, inputs })).body.map((job: { id: string }) => job.id).sort();
-  const jobsOf = (made: Awaited<ReturnType<typeof run>>): string[] =>
-    made.body.jobs.map(({ id }: { id: string }) => id).sort();
+  const jobsOf = (created: Awaited<ReturnType<typeof run>>): string[] =>
+    created.body.jobs.map(({ id }: { id: string }) => id).sort();
   return { ...api, ana, history, paste, list, run, found, jobsOf };
 }
 
 const hda = (id: string) => ({ src: 'hda', id });
 
-it('a job is found by the collection that it was given, whole, as its datasets, or run over', async () => {
-  const { ana, paste, list, run, found, jobsOf } = await world();
+it('finds a job by its input collection, whether passed whole, as datasets or mapped over', async () => {
+  const { ana, paste, list, run, found, jobsOf } = await setUp();
   const [a, b] = [await paste('a\n'), await paste('b\n')];
   const [ab, ba] = [
     await list('ab', [
@@ -75,32 +75,32 @@ it('a job is found by the collection that it was given, whole, as its datasets, 
   expect(await found('double', { one: hda(a) })).toHaveLength(1);
 });
 
-it('a job is not found when something that it made was deleted', async () => {
-  const { ana, jobs, paste, run, found, jobsOf } = await world();
+it('does not find a job whose output was deleted', async () => {
+  const { ana, jobs, paste, run, found, jobsOf } = await setUp();
   const inputs = { one: hda(await paste('a\n')) };
-  const made = await run('double', inputs);
-  const [job = ''] = jobsOf(made);
+  const created = await run('double', inputs);
+  const [job = ''] = jobsOf(created);
   await jobs.finish(ana.account, job, { out: 'aa\n' });
   expect(await found('double', inputs)).toEqual([job]);
-  await ana.delete(`/api/datasets/${made.body.outputs[0].id}`);
+  await ana.delete(`/api/datasets/${created.body.outputs[0].id}`);
   expect(await found('double', inputs)).toEqual([]);
 });
 
-it('what a job made is taken again when that is wanted, and only for the very same inputs', async () => {
-  const { ana, history, jobs, paste, run, jobsOf } = await world();
+it('reuses a job’s outputs only with use_cached_job and identical inputs', async () => {
+  const { ana, history, jobs, paste, run, jobsOf } = await setUp();
   const inputs = { one: hda(await paste('a\n')) };
   const [first = ''] = jobsOf(await run('double', inputs));
   await jobs.finish(ana.account, first, { out: 'aa\n' });
   const submit = vi.spyOn(jobs, 'submit');
-  const takenFrom = async (given: object, wish: object) => {
-    const made = await ana.post('/api/tools', { history_id: history, tool_id: 'double', inputs: given, ...wish });
-    const { body } = await ana.get(`/api/jobs/${made.body.jobs[0].id}`);
+  const getReusedJob = async (given: object, options: object) => {
+    const created = await ana.post('/api/tools', { history_id: history, tool_id: 'double', inputs: given, ...options });
+    const { body } = await ana.get(`/api/jobs/${created.body.jobs[0].id}`);
     return (body as { copied_from_job_id?: string | null }).copied_from_job_id;
   };
-  expect(await takenFrom(inputs, { use_cached_job: true })).toBe(first);
+  expect(await getReusedJob(inputs, { use_cached_job: true })).toBe(first);
   expect(submit.mock.lastCall?.[1]).toMatchObject([{ known: { state: 'ok', outputs: { out: { state: 'ok' } } } }]);
-  expect(await takenFrom(inputs, {})).toBeNull();
-  expect(await takenFrom({ one: hda(await paste('b\n')) }, { use_cached_job: true })).toBeNull();
+  expect(await getReusedJob(inputs, {})).toBeNull();
+  expect(await getReusedJob({ one: hda(await paste('b\n')) }, { use_cached_job: true })).toBeNull();
   const nothing = { get: () => undefined } as never;
   const [none, some] = [{ more: [] }, { more: [{ text: 'x' }] }];
   expect([
@@ -110,10 +110,10 @@ it('what a job made is taken again when that is wanted, and only for the very sa
   expect(hasIdenticalInputs(nothing, { params: some }, some)).toBe(true);
 });
 
-it('a form for a failed job says whether it can be replaced, and the run that is to replace it names it', async () => {
-  const { ana, jobs, paste, run, jobsOf } = await world();
-  const made = await run('double', { one: hda(await paste('a\n')) });
-  const [job = ''] = jobsOf(made);
+it('the rerun form reports whether a failed job can be replaced, and the rerun passes on the job’s id', async () => {
+  const { ana, jobs, paste, run, jobsOf } = await setUp();
+  const created = await run('double', { one: hda(await paste('a\n')) });
+  const [job = ''] = jobsOf(created);
   const form = async () => (await ana.get(`/api/jobs/${job}/build_for_rerun`)).body;
   await jobs.finish(ana.account, job, { out: '' }, { message: 'It failed.' });
   expect(await form()).toMatchObject({ job_remap: false });
@@ -124,8 +124,8 @@ it('a form for a failed job says whether it can be replaced, and the run that is
 });
 
 async function afterOneRun({ hasDigests = true } = {}) {
-  const here = await world();
-  const { ana, history, jobs, paste, run, jobsOf } = here;
+  const fixture = await setUp();
+  const { ana, history, jobs, paste, run, jobsOf } = fixture;
   if (!hasDigests) jobs.toolbox = undefined;
   const one = hda(await paste('a\n'));
   const [job = ''] = jobsOf(await run('double', { one }));
@@ -137,11 +137,11 @@ async function afterOneRun({ hasDigests = true } = {}) {
     return submit.mock.lastCall?.[1][0]?.copiedFrom;
   };
   const change = (fields: object) => ana.put(`/api/histories/${history}/contents/${one.id}`, fields);
-  return { ...here, one, job, reused, change };
+  return { ...fixture, one, job, reused, change };
 }
 
 it.each([{ name: 'sample_B' }, { genome_build: 'hg38' }, { datatype: 'tabular' }, { tags: ['group:treated'] }])(
-  'neither finds nor reuses a job after its input got %j',
+  'neither finds nor reuses a job after its input is updated with %j',
   async (fields) => {
     const { one, job, found, reused, change } = await afterOneRun();
     expect(await found('double', { one })).toEqual([job]);

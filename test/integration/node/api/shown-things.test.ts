@@ -1,4 +1,4 @@
-/** Pages and saved visualisations are shown to others as histories are: by link, to everybody, to users by name. */
+/** Tests that pages and saved visualisations can be shared like histories: by link, publicly or with named users. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -23,16 +23,17 @@ const KINDS = [
 ] as const;
 
 describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
-  async function withThing() {
+  async function withItem() {
     const api = await openTestApi();
     const [ana, bob, eve] = [await api.user('ana'), await api.user('bob'), await api.user('eve')];
     const { id } = (await ana.post(path, made)).body;
-    const ids = async (who: typeof ana, query = '') => (await who.get(`${path}${query}`)).body.map((one) => one.id);
+    const ids = async (caller: typeof ana, query = '') =>
+      (await caller.get(`${path}${query}`)).body.map((one) => one.id);
     return { ...api, ana, bob, eve, id, url: `${path}/${id}`, ids };
   }
 
-  it('is open to who has its link, as long as its owner wants', async () => {
-    const { ana, bob, browser, id, url } = await withThing();
+  it('is accessible by link until the owner disables the link', async () => {
+    const { ana, bob, browser, id, url } = await withItem();
     const link = `/u/ana/${letter}/what-we-found`;
     expect(await bob.get(url)).toMatchObject({ status: 403 });
     expect(await bob.get(link)).toMatchObject({ status: 404 });
@@ -42,20 +43,20 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
       published: false,
       username_and_slug: link.slice(1),
     });
-    for (const somebody of [bob, browser()]) {
-      expect(await somebody.get(url)).toMatchObject({ status: 403 });
-      expect(await somebody.get(link)).toMatchObject({
+    for (const reader of [bob, browser()]) {
+      expect(await reader.get(url)).toMatchObject({ status: 403 });
+      expect(await reader.get(link)).toMatchObject({
         status: 302,
         headers: { location: `/published/${page}?id=${id}` },
       });
-      expect((await somebody.get(url)).body).toMatchObject({ id, username: 'ana', ...shown });
+      expect((await reader.get(url)).body).toMatchObject({ id, username: 'ana', ...shown });
     }
     await ana.put(`${url}/disable_link_access`);
     expect(await bob.get(url)).toMatchObject({ status: 403 });
   });
 
-  it('stands in the lists of everybody when it is published', async () => {
-    const { ana, bob, anonymous, id, url, ids } = await withThing();
+  it('is listed for all users when published', async () => {
+    const { ana, bob, anonymous, id, url, ids } = await withItem();
     expect(await ids(bob)).toEqual([]);
     expect((await ana.put(`${url}/publish`)).body).toMatchObject({ importable: true, published: true });
     expect(await ids(bob)).toEqual([id]);
@@ -68,10 +69,10 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
     expect(await ids(bob)).toEqual([]);
   });
 
-  it('is shared with users by name, and not with others', async () => {
-    const { ana, bob, eve, id, url, ids } = await withThing();
-    const refused = await ana.put(`${url}/share_with_users`, { user_ids: ['nobody@example.org'] });
-    expect(refused.body).toMatchObject({ errors: ['nobody@example.org is not a valid Galaxy user.'] });
+  it('is accessible only to the users that it is shared with', async () => {
+    const { ana, bob, eve, id, url, ids } = await withItem();
+    const rejected = await ana.put(`${url}/share_with_users`, { user_ids: ['nobody@example.org'] });
+    expect(rejected.body).toMatchObject({ errors: ['nobody@example.org is not a valid Galaxy user.'] });
     const given = await ana.put(`${url}/share_with_users`, { user_ids: ['bob@example.org'] });
     expect(given.body).toMatchObject({
       errors: [],
@@ -85,43 +86,43 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
     expect(await bob.get(url)).toMatchObject({ status: 403 });
   });
 
-  it('has an address of its own, and only its owner changes it or who reads it', async () => {
-    const { ana, bob, url } = await withThing();
+  it('has a unique slug, and only its owner can change the item or its sharing', async () => {
+    const { ana, bob, url } = await withItem();
     const other = (await ana.post(path, { ...made, title: 'Other' })).body.id;
     await ana.put(`${url}/publish`);
     expect((await ana.put(`${url}/slug`, { new_slug: 'mine' })).status).toBe(204);
     expect((await ana.put(`${path}/${other}/slug`, { new_slug: 'mine' })).status).toBe(409);
     expect((await ana.put(`${url}/slug`, { new_slug: 'Not So' })).status).toBe(400);
     expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ username_and_slug: `u/ana/${letter}/mine` });
-    for (const answer of [
+    for (const response of [
       await bob.put(url, { title: 'Taken' }),
       await bob.get(`${url}/sharing`),
       await bob.put(`${url}/unpublish`),
       await bob.put(`${url}/share_with_users`, { user_ids: [] }),
       await bob.put(`${url}/slug`, { new_slug: 'taken' }),
     ]) {
-      expect(answer).toMatchObject({ status: 403, body: { err_code: 403003 } });
+      expect(response).toMatchObject({ status: 403, body: { err_code: 403003 } });
     }
     expect((await ana.get(url)).body).toMatchObject({ title: 'What we found', slug: 'mine' });
   });
 });
 
-it.each(KINDS)('a page of the list of $path costs less than the whole', async ({ path, made }) => {
+it.each(KINDS)('listing one page of $path reads fewer records than listing everything', async ({ path, made }) => {
   const ana = await (await openTestApi()).user('ana');
   for (const title of ['one', 'two', 'three', 'four']) await ana.post(path, { ...made, title });
   const get = vi.spyOn(MaterialisedAccountView.prototype, 'get');
-  const looks = async (limit: number) => {
+  const countReads = async (limit: number) => {
     get.mockClear();
     const found = (await ana.get(`${path}?sort_by=create_time&limit=${limit}`)).body as unknown as { title: string }[];
     return { titles: found.map(({ title }) => title), looked: get.mock.calls.length };
   };
-  const [first, whole] = [await looks(1), await looks(4)];
+  const [first, whole] = [await countReads(1), await countReads(4)];
   get.mockRestore();
   expect([first.titles, whole.titles]).toEqual([['four'], ['four', 'three', 'two', 'one']]);
   expect(first.looked).toBeLessThan(whole.looked);
 });
 
-it('copies a visualisation that somebody shows', async () => {
+it('imports another user’s visualisation only once it is published', async () => {
   const api = await openTestApi();
   const [ana, bob] = [await api.user('ana'), await api.user('bob')];
   const { id } = (await ana.post('/api/visualizations', { title: 'Genes', type: 'texts', config: { one: 1 } })).body;

@@ -16,26 +16,26 @@ afterEach(closeTestApis);
 const TUS = '/api/upload/resumable_upload';
 const RESUMABLE = { 'tus-resumable': '1.0.0' };
 
-/** TUS needs real sockets: it reads the connection itself. */
-async function listening(change: Parameters<typeof openTestApi>[0] = {}) {
+/** Starts a test API on a real socket, because the TUS server reads the connection directly. */
+async function startServer(change: Parameters<typeof openTestApi>[0] = {}) {
   const api = await openTestApi(change);
   const { url } = await api.server.start();
   const ana = await api.user('ana');
   const history = (await ana.post('/api/histories', { name: 'uploads' })).body.id as string;
-  const send = (who: TestUser, method: string, path: string, headers: Record<string, string>, body?: Buffer) =>
+  const send = (caller: TestUser, method: string, path: string, headers: Record<string, string>, body?: Buffer) =>
     fetch(url + path, {
       method,
-      headers: { ...RESUMABLE, ...(who.key ? { 'x-api-key': who.key } : {}), ...headers },
+      headers: { ...RESUMABLE, ...(caller.key ? { 'x-api-key': caller.key } : {}), ...headers },
       ...(body ? { body: new Uint8Array(body) } : {}),
     });
-  const create = (who: TestUser, size: number, name = 'data.txt', path = TUS) =>
-    send(who, 'POST', path, {
+  const create = (caller: TestUser, size: number, name = 'data.txt', path = TUS) =>
+    send(caller, 'POST', path, {
       'upload-length': String(size),
       'upload-metadata': `filename ${Buffer.from(name).toString('base64')}`,
     });
-  const patch = (who: TestUser, at: string, offset: number, bytes: Buffer) =>
+  const patch = (caller: TestUser, at: string, offset: number, bytes: Buffer) =>
     send(
-      who,
+      caller,
       'PATCH',
       at,
       { 'upload-offset': String(offset), 'content-type': 'application/offset+octet-stream' },
@@ -49,12 +49,12 @@ async function listening(change: Parameters<typeof openTestApi>[0] = {}) {
   return { ...api, url, ana, history, send, create, patch, fetchTargets };
 }
 
-function sessionOf(location: string | null): string {
+function getSessionId(location: string | null): string {
   return location?.split('/').at(-1) ?? '';
 }
 
-it('a file comes in pieces, is resumed where it stopped, and becomes a dataset with exactly its bytes', async () => {
-  const { ana, create, patch, send, fetchTargets, jobs } = await listening();
+it('a chunked upload resumes at its offset and becomes a dataset with identical content', async () => {
+  const { ana, create, patch, send, fetchTargets, jobs } = await startServer();
   const bytes = Buffer.from('first piece, second piece\n');
   const created = await create(ana, bytes.length, 'reads.txt', `${TUS}/`);
   expect(created.status).toBe(201);
@@ -63,14 +63,14 @@ it('a file comes in pieces, is resumed where it stopped, and becomes a dataset w
   expect(created.headers.get('x-galaxy-node')).toContain('test node');
 
   expect((await patch(ana, location, 0, bytes.subarray(0, 12))).status).toBe(204);
-  const early = await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)));
+  const early = await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)));
   expect(early).toMatchObject({ status: 409, body: { err_msg: expect.stringContaining('12 of 26 bytes') } });
   const head = await send(ana, 'HEAD', location, {});
   expect(head.headers.get('upload-offset')).toBe('12');
   expect((await patch(ana, location, 5, bytes.subarray(5))).status).toBe(409);
   expect((await patch(ana, location, 12, bytes.subarray(12))).status).toBe(204);
 
-  const made = await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)));
+  const made = await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)));
   expect(made).toMatchObject({
     status: 200,
     body: {
@@ -83,12 +83,12 @@ it('a file comes in pieces, is resumed where it stopped, and becomes a dataset w
   });
   expect(jobs.fetched[0]?.items[0]).toMatchObject({ name: 'up', extension: 'auto', toPosixLines: false });
   expect((await ana.get(`/api/datasets/${made.body.outputs[0].id}/display`)).text).toBe(bytes.toString());
-  const again = await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)));
+  const again = await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)));
   expect(again).toMatchObject({ status: 404, body: { err_code: 404001 } });
 });
 
-it.each(['before', 'during'])('an account can leave when an upload is cut off %s the move', async (when) => {
-  const { url, folder, ana, create, send, uploads } = await listening();
+it.each(['before', 'during'])('an account can move when an upload is interrupted %s the move', async (when) => {
+  const { url, folder, ana, create, send, uploads } = await startServer();
   const account = (await ana.get('/api/users/current')).body.id as string;
   const location = (await create(ana, 100)).headers.get('location') ?? '';
   const sending = request(url + location, {
@@ -102,24 +102,24 @@ it.each(['before', 'during'])('an account can leave when an upload is cut off %s
     },
   }).on('error', () => {});
   sending.write('first piece');
-  const received = () => readFile(join(folder, 'uploads', 'incoming', sessionOf(location)), 'utf8');
+  const received = () => readFile(join(folder, 'uploads', 'incoming', getSessionId(location)), 'utf8');
   await expect.poll(received, { timeout: HANG_MS }).toBe('first piece');
-  const underWay = uploads.underWay();
-  expect(underWay.left).toBe(1);
+  const inProgress = uploads.underWay();
+  expect(inProgress.left).toBe(1);
 
   if (when === 'before') {
     sending.destroy();
-    await expect.poll(() => underWay.left, { timeout: HANG_MS }).toBe(0);
+    await expect.poll(() => inProgress.left, { timeout: HANG_MS }).toBe(0);
   }
   await uploads.leave(account, AbortSignal.timeout(HANG_MS));
-  expect(underWay.left).toBe(0);
+  expect(inProgress.left).toBe(0);
 
   uploads.stay(account);
   expect((await send(ana, 'HEAD', location, {})).headers.get('upload-offset')).toBe('11');
 });
 
-it('an upload is seen, written and used by its owner alone', async () => {
-  const { ana, user, anonymous, create, patch, send, fetchTargets } = await listening();
+it('only the owner can query, write or use an upload', async () => {
+  const { ana, user, anonymous, create, patch, send, fetchTargets } = await startServer();
   const bob = await user('bob');
   expect((await create(anonymous, 5)).status).toBe(403);
   const location = (await create(ana, 5)).headers.get('location') ?? '';
@@ -128,64 +128,64 @@ it('an upload is seen, written and used by its owner alone', async () => {
   expect((await send(bob, 'DELETE', location, {})).status).toBe(404);
   expect((await patch(ana, location, 0, Buffer.from('mine!'))).status).toBe(204);
   const history = (await bob.post('/api/histories', { name: 'bobs' })).body.id;
-  const stolen = await bob.post('/api/tools/fetch', { ...fetchTargets(sessionOf(location)), history_id: history });
+  const stolen = await bob.post('/api/tools/fetch', { ...fetchTargets(getSessionId(location)), history_id: history });
   expect(stolen.status).toBe(404);
-  expect((await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)))).status).toBe(200);
+  expect((await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)))).status).toBe(200);
 });
 
-it('an upload that was refused by the jobs can be used again', async () => {
-  const { ana, create, patch, fetchTargets, jobs } = await listening();
+it('an upload can be used again after its job was rejected', async () => {
+  const { ana, create, patch, fetchTargets, jobs } = await startServer();
   const location = (await create(ana, 5)).headers.get('location') ?? '';
   await patch(ana, location, 0, Buffer.from('bytes'));
   jobs.refusal = new Error('the queue is full');
-  expect((await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)))).status).toBe(500);
+  expect((await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)))).status).toBe(500);
   jobs.refusal = undefined;
-  expect((await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)))).status).toBe(200);
+  expect((await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)))).status).toBe(200);
 });
 
-it('an upload without metadata, as tuspy sends it, is taken', async () => {
-  const { ana, send, patch, fetchTargets } = await listening();
+it('accepts an upload without metadata, as tuspy sends it', async () => {
+  const { ana, send, patch, fetchTargets } = await startServer();
   const created = await send(ana, 'POST', TUS, { 'upload-length': '3', 'upload-metadata': '' });
   expect(created.status).toBe(201);
   const location = created.headers.get('location') ?? '';
   await patch(ana, location, 0, Buffer.from('abc'));
-  const made = await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location), { name: undefined }));
+  const made = await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location), { name: undefined }));
   expect(made.body.outputs).toMatchObject([{ name: 'up', file_size: 3 }]);
 });
 
-it('a file over the limit is refused before its first byte', async () => {
-  const { ana, create } = await listening({ 'uploads.sizeMaxBytes': 1000 });
-  const refused = await create(ana, 1001);
-  expect([refused.status, refused.headers.get('tus-resumable')]).toEqual([413, '1.0.0']);
-  expect(await refused.json()).toEqual({
-    err_msg: expect.stringContaining('The file is larger than this node takes (1000 bytes).'),
+it('rejects a file over the size limit before any content is sent', async () => {
+  const { ana, create } = await startServer({ 'uploads.sizeMaxBytes': 1000 });
+  const rejected = await create(ana, 1001);
+  expect([rejected.status, rejected.headers.get('tus-resumable')]).toEqual([413, '1.0.0']);
+  expect(await rejected.json()).toEqual({
+    err_msg: expect.stringContaining("The file exceeds this node's upload limit of 1000 bytes."),
     err_code: 413001,
   });
   expect((await create(ana, 1000)).status).toBe(201);
 });
 
-it('what the protocol refuses has Galaxy’s shape as well, and HEAD no body', async () => {
-  const { ana, send, create } = await listening();
+it('TUS errors use Galaxy’s error format, and HEAD errors have no body', async () => {
+  const { ana, send, create } = await startServer();
   const location = (await create(ana, 10)).headers.get('location') ?? '';
   const wrongOffset = { 'upload-offset': '5', 'content-type': 'application/offset+octet-stream' };
-  const refused = await send(ana, 'PATCH', location, wrongOffset, Buffer.from('x'));
-  expect([refused.status, await refused.json()]).toEqual([409, { err_msg: expect.any(String), err_code: 409001 }]);
+  const rejected = await send(ana, 'PATCH', location, wrongOffset, Buffer.from('x'));
+  expect([rejected.status, await rejected.json()]).toEqual([409, { err_msg: expect.any(String), err_code: 409001 }]);
   const noLength = await send(ana, 'POST', TUS, {});
   expect([noLength.status, ((await noLength.json()) as { err_code: number }).err_code]).toEqual([400, 400008]);
   const head = await send(ana, 'HEAD', `${TUS}/${'0'.repeat(32)}`, {});
   expect([head.status, await head.text()]).toEqual([404, '']);
 });
 
-it('a full disk refuses uploads in words, keeps what was there, and goes on when there is space', async () => {
-  const { ana, create, patch, disk, history } = await listening();
+it('rejects uploads while the disk is full, retains partial uploads and resumes when space is free', async () => {
+  const { ana, create, patch, disk, history } = await startServer();
   const location = (await create(ana, 10)).headers.get('location') ?? '';
   await patch(ana, location, 0, Buffer.from('01234'));
   disk.free = 100;
-  const refused = await create(ana, 10);
-  expect(refused.status).toBe(507);
-  expect(refused.headers.get('content-type')).toMatch(/^application\/json/);
-  expect(await refused.json()).toEqual({
-    err_msg: expect.stringContaining('too full for this upload (100 bytes free)'),
+  const rejected = await create(ana, 10);
+  expect(rejected.status).toBe(507);
+  expect(rejected.headers.get('content-type')).toMatch(/^application\/json/);
+  expect(await rejected.json()).toEqual({
+    err_msg: expect.stringContaining('not have enough disk space for the upload (100 bytes free)'),
     err_code: 507001,
   });
   expect((await patch(ana, location, 5, Buffer.from('56789'))).status).toBe(507);
@@ -203,18 +203,18 @@ it('a full disk refuses uploads in words, keeps what was there, and goes on when
   expect((await patch(ana, location, 5, Buffer.from('56789'))).status).toBe(204);
 });
 
-it('what was declared and has not come counts as taken, for resumable uploads and forms, until it is removed', async () => {
-  const { ana, user, create, send, disk, uploads } = await listening({ 'uploads.sizeMaxBytes': 50_000_000 });
+it('reserves an upload’s declared size against other resumable and form uploads until it is deleted', async () => {
+  const { ana, user, create, send, disk, uploads } = await startServer({ 'uploads.sizeMaxBytes': 50_000_000 });
   const bob = await user('bob');
   disk.free = 83_000_000;
-  // All at once: what one has taken, the next finds taken.
-  const answers = await Promise.all(Array.from({ length: 5 }, (_, n) => create(n % 2 ? ana : bob, 50_000_000)));
-  const [begun, ...more] = answers.filter(({ status }) => status === 201);
+  // The requests are concurrent: each must see the space that earlier ones reserved.
+  const responses = await Promise.all(Array.from({ length: 5 }, (_, n) => create(n % 2 ? ana : bob, 50_000_000)));
+  const [begun, ...more] = responses.filter(({ status }) => status === 201);
   expect(more).toEqual([]);
-  const refused = answers.filter(({ status }) => status === 507);
-  expect(refused).toHaveLength(4);
-  expect(await refused[0]?.json()).toEqual({
-    err_msg: expect.stringContaining('needed for uploads that have begun (50000000 bytes to come)'),
+  const rejected = responses.filter(({ status }) => status === 507);
+  expect(rejected).toHaveLength(4);
+  expect(await rejected[0]?.json()).toEqual({
+    err_msg: expect.stringContaining('reserved for uploads in progress (50000000 bytes still expected)'),
     err_code: 507001,
   });
   disk.free = 50_000_000;
@@ -230,22 +230,22 @@ it('what was declared and has not come counts as taken, for resumable uploads an
   await (await uploads.receive('f', form())).release();
 });
 
-it('one account has only so many bytes declared, another its own, and a restart forgets none', async () => {
-  const { ana, user, create, patch, fetchTargets, folder } = await listening({ 'uploads.sizeMaxBytes': 1000 });
+it('limits the declared upload size per account, and restores reservations after a restart', async () => {
+  const { ana, user, create, patch, fetchTargets, folder } = await startServer({ 'uploads.sizeMaxBytes': 1000 });
   const bob = await user('bob');
   const first = (await create(ana, 1000)).headers.get('location') ?? '';
   for (let n = 0; n < 3; n++) expect((await create(ana, 1000)).status).toBe(201);
-  const refused = await create(ana, 1);
-  expect([refused.status, await refused.json()]).toEqual([
+  const rejected = await create(ana, 1);
+  expect([rejected.status, await rejected.json()]).toEqual([
     429,
     {
       err_msg:
-        'Your uploads that are not finished or not used yet would come to 4001 bytes; 4000 are taken. Finish, use or remove some of them first.',
+        'Your unfinished and unused uploads would total 4001 bytes, but the limit is 4000. Finish, use or remove some of your uploads first.',
       err_code: 429001,
     },
   ]);
   expect((await create(bob, 1000)).status).toBe(201);
-  // As a new process finds the folder: 5000 bytes are to come.
+  // Simulates a restart on the same folder, where 5000 declared bytes are still outstanding.
   const restarted = (free: number) =>
     new Uploads(
       { clock: systemClock, random: systemRandom, log: silentLogger, freeBytes: async () => free },
@@ -254,40 +254,40 @@ it('one account has only so many bytes declared, another its own, and a restart 
   const form = async function* () {
     yield Buffer.from('x');
   };
-  for (const [free, isTaken] of [
+  for (const [free, isAccepted] of [
     [4999, false],
     [5000, true],
   ] as const) {
     const again = restarted(free);
     await again.start();
     const received = again.receive('f', form());
-    if (isTaken) await (await received).release();
+    if (isAccepted) await (await received).release();
     else await expect(received).rejects.toMatchObject({ code: 'uploads/space-taken', data: { toCome: 5000 } });
     await again.stop();
   }
-  // Used, it counts no more.
+  // An upload no longer counts towards the limit once it has been used.
   await patch(ana, first, 0, Buffer.alloc(1000, 'x'));
-  expect((await ana.post('/api/tools/fetch', fetchTargets(sessionOf(first)))).status).toBe(200);
+  expect((await ana.post('/api/tools/fetch', fetchTargets(getSessionId(first)))).status).toBe(200);
   expect((await create(ana, 1000)).status).toBe(201);
 });
 
-it('a node that is closing takes no new upload and lets a begun one end', async () => {
-  const { ana, create, patch, uploads } = await listening();
+it('a draining node rejects new uploads but lets those in progress finish', async () => {
+  const { ana, create, patch, uploads } = await startServer();
   const location = (await create(ana, 4)).headers.get('location') ?? '';
   uploads.close('it is draining');
-  const refused = await create(ana, 4);
-  expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining('draining')]);
+  const rejected = await create(ana, 4);
+  expect([rejected.status, await rejected.text()]).toEqual([503, expect.stringContaining('draining')]);
   expect((await patch(ana, location, 0, Buffer.from('last'))).status).toBe(204);
   uploads.reopen();
   expect((await create(ana, 4)).status).toBe(201);
 });
 
-describe('when an account goes to another home, its uploads go with it', () => {
+describe('moving uploads with their account to a new home node', () => {
   const never = new AbortController().signal;
   const whole = Buffer.from('every byte of it was acknowledged\n');
 
-  async function moving() {
-    const api = await listening();
+  async function setUpMove() {
+    const api = await startServer();
     const account = (await api.ana.get('/api/users/current')).body.id as string;
     const sent = async (bytes: Buffer, size = bytes.length) => {
       const location = (await api.create(api.ana, size, 'reads.txt')).headers.get('location') ?? '';
@@ -298,30 +298,30 @@ describe('when an account goes to another home, its uploads go with it', () => {
     return { ...api, account, sent, left };
   }
 
-  it('one that is complete is used at the new home, once, under the same session', async () => {
-    const { uploads, account, sent, left, ana, fetchTargets, jobs } = await moving();
-    const session = sessionOf(await sent(whole));
+  it('a complete upload can be used once at the new home, with the same session id', async () => {
+    const { uploads, account, sent, left, ana, fetchTargets, jobs } = await setUpMove();
+    const session = getSessionId(await sent(whole));
     await uploads.leave(account, never);
     expect(await left()).toEqual([]);
     const meanwhile = await ana.post('/api/tools/fetch', fetchTargets(session));
     expect([meanwhile.status, meanwhile.body.err_msg]).toEqual([503, expect.stringContaining('moving')]);
-    // The same log and the same blobs: this is the new home from here on.
+    // From this point the same node acts as the new home, with the same account log and blobs.
     uploads.stay(account);
-    const answers = await Promise.all([1, 2].map(() => ana.post('/api/tools/fetch', fetchTargets(session))));
-    expect(answers.map(({ status }) => status).sort()).toEqual([200, 404]);
+    const responses = await Promise.all([1, 2].map(() => ana.post('/api/tools/fetch', fetchTargets(session))));
+    expect(responses.map(({ status }) => status).sort()).toEqual([200, 404]);
     expect(jobs.fetched).toHaveLength(1);
-    const id = answers.find(({ status }) => status === 200)?.body.outputs[0].id;
+    const id = responses.find(({ status }) => status === 200)?.body.outputs[0].id;
     expect((await ana.get(`/api/datasets/${id}/display?to_ext=data`)).text).toBe(whole.toString());
     expect((await ana.post('/api/tools/fetch', fetchTargets(session))).status).toBe(404);
   });
 
-  it('one that two requests ask for at once is brought once, for both', async () => {
-    const { uploads, account, sent, core, folder } = await moving();
-    const session = sessionOf(await sent(whole));
+  it('fetches an upload only once for two concurrent requests', async () => {
+    const { uploads, account, sent, core, folder } = await setUpMove();
+    const session = getSessionId(await sent(whole));
     await uploads.leave(account, never);
     const { log, blobs } = core;
-    const brought: string[] = [];
-    const elsewhere = {
+    const fetchedBlobs: string[] = [];
+    const emptyBlobStore = {
       adopt: blobs.adopt.bind(blobs),
       path: blobs.path.bind(blobs),
       size: blobs.size.bind(blobs),
@@ -330,21 +330,21 @@ describe('when an account goes to another home, its uploads go with it', () => {
     const next = new Uploads(
       {
         ...{ clock: systemClock, random: systemRandom, log: silentLogger },
-        carrying: { log, blobs: elsewhere, bringBlob: async (_account, blob) => void brought.push(blob) },
+        carrying: { log, blobs: emptyBlobStore, bringBlob: async (_account, blob) => void fetchedBlobs.push(blob) },
       },
       { folder: join(folder, 'next'), sizeMaxBytes: 1000, minFreeBytes: 0 },
     );
     await next.start();
     const claims = await Promise.allSettled([1, 2].map(() => next.claim(account, session)));
     await next.stop();
-    expect(brought).toHaveLength(1);
+    expect(fetchedBlobs).toHaveLength(1);
     expect(claims.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
-    const refused = claims.find(({ status }) => status === 'rejected');
-    expect(refused).toMatchObject({ reason: { code: 'uploads/not-found' } });
+    const rejected = claims.find(({ status }) => status === 'rejected');
+    expect(rejected).toMatchObject({ reason: { code: 'uploads/not-found' } });
   });
 
-  it('one that is half sent goes on where it stopped, and so does one of which nothing had come', async () => {
-    const { uploads, account, sent, create, send, patch, ana, user, fetchTargets } = await moving();
+  it('partial and empty uploads resume at their offsets', async () => {
+    const { uploads, account, sent, create, send, patch, ana, user, fetchTargets } = await setUpMove();
     const half = await sent(whole.subarray(0, 10), whole.length);
     const empty = (await create(ana, 5)).headers.get('location') ?? '';
     await uploads.leave(account, never);
@@ -354,24 +354,24 @@ describe('when an account goes to another home, its uploads go with it', () => {
     const asked = await send(ana, 'HEAD', half, {});
     expect([asked.status, asked.headers.get('upload-offset')]).toEqual([200, '10']);
     expect((await patch(ana, half, 10, whole.subarray(10))).status).toBe(204);
-    expect((await ana.post('/api/tools/fetch', fetchTargets(sessionOf(half)))).status).toBe(200);
+    expect((await ana.post('/api/tools/fetch', fetchTargets(getSessionId(half)))).status).toBe(200);
     expect((await patch(ana, empty, 0, Buffer.from('12345'))).status).toBe(204);
   });
 
-  it('on a full disk, too: its file becomes the blob without being copied', async () => {
-    const { uploads, account, sent, core, send, ana } = await moving();
+  it('works on a full disk, because the file becomes a blob without being copied', async () => {
+    const { uploads, account, sent, core, send, ana } = await setUpMove();
     const half = await sent(whole.subarray(0, 10), whole.length);
     core.blobs.put = () => Promise.reject(blobErrors('no-space', { needed: 10 }));
     await uploads.leave(account, never);
-    const file = (await core.log.view(account)).get('upload', sessionOf(half))?.file;
+    const file = (await core.log.view(account)).get('upload', getSessionId(half))?.file;
     expect(core.blobs.size(file?.blob ?? '')).toBe(10);
     uploads.stay(account);
     expect((await send(ana, 'HEAD', half, {})).headers.get('upload-offset')).toBe('10');
   });
 
-  it('one that is being packed when the time is up stays a file, and can be used', async () => {
-    const { uploads, account, sent, core, left } = await moving();
-    const session = sessionOf(await sent(whole));
+  it('an upload remains a usable file if the move times out while storing it as a blob', async () => {
+    const { uploads, account, sent, core, left } = await setUpMove();
+    const session = getSessionId(await sent(whole));
     const time = new AbortController();
     const adopt = core.blobs.adopt.bind(core.blobs);
     core.blobs.adopt = (...given) => {
@@ -384,8 +384,8 @@ describe('when an account goes to another home, its uploads go with it', () => {
     expect(await readFile((await uploads.claim(account, session)).path)).toEqual(whole);
   });
 
-  it('one whose entry could not be written is still there, also after a crash, and goes along the next time', async () => {
-    const { uploads, account, sent, core, folder, left, ana, fetchTargets, send, patch } = await moving();
+  it('an upload whose log entry could not be written survives a crash and moves at the next attempt', async () => {
+    const { uploads, account, sent, core, folder, left, ana, fetchTargets, send, patch } = await setUpMove();
     const [half, used] = [await sent(whole.subarray(0, 10), whole.length), await sent(whole)];
     const append = core.log.append.bind(core.log);
     const full = () => Promise.reject(new Error('the log takes nothing'));
@@ -413,20 +413,20 @@ describe('when an account goes to another home, its uploads go with it', () => {
     expect(await left()).toEqual([]);
     uploads.stay(account);
     for (const one of [half, used]) {
-      const targets = fetchTargets(sessionOf(one));
+      const targets = fetchTargets(getSessionId(one));
       expect((await ana.post('/api/tools/fetch', targets)).status).toBe(200);
       expect((await ana.post('/api/tools/fetch', targets)).status).toBe(404);
     }
   });
 
-  it('who asks for one meanwhile waits until the account has gone, and hears that; or that it stays', async () => {
-    const { uploads, account, sent, core, folder } = await moving();
-    const session = sessionOf(await sent(whole));
+  it('a claim during the move waits, then fails if the account moved and succeeds if it stayed', async () => {
+    const { uploads, account, sent, core, folder } = await setUpMove();
+    const session = getSessionId(await sent(whole));
     let settle = (_error?: Error) => {};
     const asked: string[] = [];
-    const whenHere = (who: string) =>
+    const whenHere = (caller: string) =>
       new Promise<void>((resolve, reject) => {
-        asked.push(who);
+        asked.push(caller);
         settle = (error) => (error ? reject(error) : resolve());
       });
     const bringBlob = () => Promise.reject(new Error('nobody has it'));
@@ -454,8 +454,8 @@ describe('when an account goes to another home, its uploads go with it', () => {
     await uploads.stop();
   });
 
-  it('one that is just being sent is broken off, and what had come of it goes along', async () => {
-    const { uploads, account, create, ana, url, send, folder } = await moving();
+  it('aborts a transfer in progress and moves the content received so far', async () => {
+    const { uploads, account, create, ana, url, send, folder } = await setUpMove();
     const location = (await create(ana, 100)).headers.get('location') ?? '';
     const headers = {
       ...RESUMABLE,
@@ -464,23 +464,23 @@ describe('when an account goes to another home, its uploads go with it', () => {
       'content-type': 'application/offset+octet-stream',
     };
     const sending = request(url + location, { method: 'PATCH', headers });
-    const brokenOff = new Promise((resolve) => sending.once('error', resolve));
+    const aborted = new Promise((resolve) => sending.once('error', resolve));
     sending.write('0123456789');
-    const file = join(folder, 'uploads', 'incoming', sessionOf(location));
-    // Asking by HEAD would itself end the transfer.
+    const file = join(folder, 'uploads', 'incoming', getSessionId(location));
+    // Check the file directly, because a HEAD request would abort the transfer.
     await vi.waitFor(async () => expect((await stat(file)).size).toBe(10), { timeout: HANG_MS });
     await uploads.leave(account, never);
-    await brokenOff;
+    await aborted;
     uploads.stay(account);
     expect((await send(ana, 'HEAD', location, {})).headers.get('upload-offset')).toBe('10');
   });
 
-  it('one that a request has just taken is waited for, and goes along when that is refused', async () => {
-    const { uploads, account, sent, left } = await moving();
-    const session = sessionOf(await sent(whole));
-    const taken = await uploads.claim(account, session);
+  it('waits for a claimed upload, and moves it if the claim is released', async () => {
+    const { uploads, account, sent, left } = await setUpMove();
+    const session = getSessionId(await sent(whole));
+    const claimed = await uploads.claim(account, session);
     const gone = uploads.leave(account, never);
-    await taken.release();
+    await claimed.release();
     await gone;
     expect(await left()).toEqual([]);
     uploads.stay(account);
@@ -488,8 +488,8 @@ describe('when an account goes to another home, its uploads go with it', () => {
   });
 });
 
-it('half of a form that a dead process was receiving is gone at the next start', async () => {
-  const { uploads, folder } = await listening();
+it('deletes a partial form upload left by a crash at the next start', async () => {
+  const { uploads, folder } = await startServer();
   const claimed = join(folder, 'uploads', 'claimed');
   const whole = await uploads.receive(
     'f',
@@ -503,18 +503,18 @@ it('half of a form that a dead process was receiving is gone at the next start',
   expect((await readdir(claimed)).map((name) => join(claimed, name))).toEqual([whole.path]);
 });
 
-it('abandoned uploads are removed after their time, others stay', async () => {
-  const { ana, create, patch, uploads, folder } = await listening();
+it('deletes only the abandoned uploads that have expired', async () => {
+  const { ana, create, patch, uploads, folder } = await startServer();
   const old = (await create(ana, 4)).headers.get('location') ?? '';
   const fresh = (await create(ana, 4)).headers.get('location') ?? '';
   await patch(ana, fresh, 0, Buffer.from('ab'));
   const incoming = join(folder, 'uploads', 'incoming');
   const longAgo = new Date('2020-01-01');
-  await utimes(join(incoming, sessionOf(old)), longAgo, longAgo);
-  await utimes(join(incoming, `${sessionOf(old)}.json`), longAgo, longAgo);
-  await utimes(join(incoming, `${sessionOf(fresh)}.json`), longAgo, longAgo);
+  await utimes(join(incoming, getSessionId(old)), longAgo, longAgo);
+  await utimes(join(incoming, `${getSessionId(old)}.json`), longAgo, longAgo);
+  await utimes(join(incoming, `${getSessionId(fresh)}.json`), longAgo, longAgo);
   expect(await uploads.sweep()).toBe(2);
-  expect((await readdir(incoming)).sort()).toEqual([sessionOf(fresh), `${sessionOf(fresh)}.json`].sort());
+  expect((await readdir(incoming)).sort()).toEqual([getSessionId(fresh), `${getSessionId(fresh)}.json`].sort());
 });
 
 function type(boundary: string) {
@@ -529,8 +529,8 @@ function multipart(boundary: string, fields: Record<string, string>, name: strin
   return Buffer.from(`${parts.join('')}${file}--${boundary}--\r\n`);
 }
 
-it('a file inside a form is taken by both of Galaxy’s upload calls', async () => {
-  const { ana, history, jobs, folder } = await listening();
+it('both of Galaxy’s upload endpoints accept a file in a multipart form', async () => {
+  const { ana, history, jobs, folder } = await startServer();
   const targets = JSON.stringify([{ destination: { type: 'hdas' }, elements: [{ src: 'files', ext: 'txt' }] }]);
   const viaFetch = multipart(
     'b1',
@@ -554,12 +554,12 @@ it('a file inside a form is taken by both of Galaxy’s upload calls', async () 
     'x',
     'second\n',
   );
-  const made = await ana.request('POST', '/api/tools', legacy, type('b2'));
-  expect(made.body).toMatchObject({
+  const created = await ana.request('POST', '/api/tools', legacy, type('b2'));
+  expect(created.body).toMatchObject({
     outputs: [{ name: 'named', genome_build: 'hg19' }],
     jobs: [{ tool_id: 'upload1' }],
   });
-  expect((await ana.get(`/api/datasets/${made.body.outputs[0].id}/display`)).text).toBe('second\n');
+  expect((await ana.get(`/api/datasets/${created.body.outputs[0].id}/display`)).text).toBe('second\n');
   const source = jobs.fetched[0]?.items[0]?.source;
   expect(source?.kind === 'file' && (await readFile(source.path, 'utf8'))).toBe('from a form\n');
 
@@ -569,8 +569,8 @@ it('a file inside a form is taken by both of Galaxy’s upload calls', async () 
   expect(await readdir(join(folder, 'uploads', 'claimed'))).toEqual(before);
 });
 
-it('a form that is refused leaves no file behind', async () => {
-  const { ana, history, folder } = await listening({ 'uploads.sizeMaxBytes': 100 });
+it('a rejected form leaves no file behind', async () => {
+  const { ana, history, folder } = await startServer({ 'uploads.sizeMaxBytes': 100 });
   const claimed = join(folder, 'uploads', 'claimed');
   await writeFile(join(claimed, 'kept'), '');
   const unknown = multipart('b', { history_id: history, tool_id: 'nothing' }, 'files_0|file_data', 'x', 'y');
@@ -581,16 +581,16 @@ it('a form that is refused leaves no file behind', async () => {
   expect(await readdir(claimed)).toEqual(['kept']);
 });
 
-it('pasted text becomes a dataset, with the wishes for its lines', async () => {
-  const { ana, history, jobs } = await listening();
+it('pasted text becomes a dataset with the requested line conversion options', async () => {
+  const { ana, history, jobs } = await startServer();
   const element = { src: 'pasted', paste_content: 'a b\nc d', space_to_tab: true, to_posix_lines: true, dbkey: 'hg19' };
   const body = {
     history_id: history,
     targets: [{ destination: { type: 'hdas' }, elements: [element] }],
     auto_decompress: true,
   };
-  const made = await ana.post('/api/tools/fetch', body);
-  expect(made.body.outputs).toMatchObject([{ name: 'Pasted Entry', state: 'ok' }]);
+  const created = await ana.post('/api/tools/fetch', body);
+  expect(created.body.outputs).toMatchObject([{ name: 'Pasted Entry', state: 'ok' }]);
   expect(jobs.fetched[0]?.items[0]).toEqual({
     name: 'Pasted Entry',
     createdFrom: 'Pasted Entry',
@@ -606,25 +606,25 @@ it('pasted text becomes a dataset, with the wishes for its lines', async () => {
   expect(jobs.fetched[1]?.items[0]).toMatchObject({ toPosixLines: true, spaceToTab: true, autoDecompress: false });
 });
 
-it('a datatype that does not exist is refused before anything is made or taken', async () => {
-  const { ana, history, folder } = await listening();
+it('rejects an unknown datatype without creating datasets or retaining files', async () => {
+  const { ana, history, folder } = await startServer();
   const targets = [
     {
       destination: { type: 'hdas' },
       elements: ['txt', 'beed'].map((ext) => ({ src: 'pasted', paste_content: 'x', ext })),
     },
   ];
-  const refused = { status: 400, body: { err_msg: expect.stringContaining('no datatype "beed"') } };
-  expect(await ana.post('/api/tools/fetch', { history_id: history, targets })).toMatchObject(refused);
+  const rejected = { status: 400, body: { err_msg: expect.stringContaining('no datatype "beed"') } };
+  expect(await ana.post('/api/tools/fetch', { history_id: history, targets })).toMatchObject(rejected);
   const fields = { history_id: history, tool_id: 'upload1', inputs: JSON.stringify({ file_type: 'beed' }) };
   const form = multipart('b', fields, 'files_0|file_data', 'x.bed', 'chr1');
-  expect(await ana.request('POST', '/api/tools', form, type('b'))).toMatchObject(refused);
+  expect(await ana.request('POST', '/api/tools', form, type('b'))).toMatchObject(rejected);
   expect((await ana.get(`/api/histories/${history}/contents`)).body).toEqual([]);
   expect(await readdir(join(folder, 'uploads', 'claimed'))).toEqual([]);
 });
 
-it('a collection is there with the answer, before anything is in it; a wrong one makes nothing', async () => {
-  const { ana, user, history } = await listening();
+it('a collection upload returns an unpopulated collection, and an invalid one creates nothing', async () => {
+  const { ana, user, history } = await startServer();
   const pasted = (name: string) => ({ src: 'pasted', paste_content: 'x', name });
   const elements = [{ name: 'one', elements: [pasted('forward'), pasted('reverse')] }];
   const targets = [{ destination: { type: 'hdca' }, collection_type: 'list:paired', name: 'pairs', elements }];
@@ -635,14 +635,17 @@ it('a collection is there with the answer, before anything is in it; a wrong one
     { elements: [pasted('one')] },
     { elements: [elements[0], elements[0]] },
   ]) {
-    const refused = await ana.post('/api/tools/fetch', { history_id: history, targets: [{ ...targets[0], ...wrong }] });
-    expect(refused).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('collection') } });
+    const rejected = await ana.post('/api/tools/fetch', {
+      history_id: history,
+      targets: [{ ...targets[0], ...wrong }],
+    });
+    expect(rejected).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('collection') } });
   }
   expect((await ana.get(`/api/histories/${history}/contents`)).body).toEqual([]);
-  // As forms send it.
-  const made = await ana.post('/api/tools/fetch', { history_id: history, targets: JSON.stringify(targets) });
+  // Forms send `targets` as a JSON string.
+  const created = await ana.post('/api/tools/fetch', { history_id: history, targets: JSON.stringify(targets) });
   const state = { populated: false, populated_state: 'new', elements: [] };
-  expect(made).toMatchObject({
+  expect(created).toMatchObject({
     status: 200,
     body: {
       outputs: [{ history_content_type: 'dataset_collection' }],
@@ -655,14 +658,14 @@ it('a collection is there with the answer, before anything is in it; a wrong one
   });
 });
 
-it('what is not offered is refused by name', async () => {
-  const { ana, history } = await listening();
+it('rejects unsupported or invalid upload sources and targets', async () => {
+  const { ana, history } = await startServer();
   const fetchWith = (element: object, destination: object = { type: 'hdas' }) =>
     ana.post('/api/tools/fetch', { history_id: history, targets: [{ destination, elements: [element] }] });
   for (const url of ['http://127.0.0.1/a.bed', 'http://[::1]/', 'http://localhost/a', 'http://10.0.0.1:8080/a']) {
-    const refused = { status: 400, body: { err_msg: expect.stringContaining('in a private network') } };
-    expect(await fetchWith({ src: 'url', url }), url).toMatchObject(refused);
-    expect(await ana.paste(history, url), url).toMatchObject(refused);
+    const rejected = { status: 400, body: { err_msg: expect.stringContaining('in a private network') } };
+    expect(await fetchWith({ src: 'url', url }), url).toMatchObject(rejected);
+    expect(await ana.paste(history, url), url).toMatchObject(rejected);
   }
   expect((await ana.paste(history, 's3://bucket/x')).status).toBe(400);
   expect((await fetchWith({ src: 'ftp_import', ftp_path: 'x' })).status).toBe(501);
@@ -676,8 +679,8 @@ it('what is not offered is refused by name', async () => {
   expect((await fetchWith({ src: 'pasted', paste_content: 'x' })).status).toBe(409);
 });
 
-it('a client behind a proxy that lets only POST through names its methods in a header', async () => {
-  const { ana, create, send, fetchTargets } = await listening();
+it('TUS endpoints honour X-HTTP-Method-Override, for proxies that allow only POST', async () => {
+  const { ana, create, send, fetchTargets } = await startServer();
   const location = (await create(ana, 5)).headers.get('location') ?? '';
   const named = (method: string, headers = {}, body?: Buffer) =>
     send(ana, 'POST', location, { 'x-http-method-override': method, ...headers }, body);
@@ -685,11 +688,11 @@ it('a client behind a proxy that lets only POST through names its methods in a h
   expect((await named('PATCH', { ...type, 'upload-offset': '0' }, Buffer.from('by'))).status).toBe(204);
   expect((await named('HEAD')).headers.get('upload-offset')).toBe('2');
   expect((await named('patch', { ...type, 'upload-offset': '2' }, Buffer.from('tes'))).status).toBe(204);
-  expect((await ana.post('/api/tools/fetch', fetchTargets(sessionOf(location)))).status).toBe(200);
+  expect((await ana.post('/api/tools/fetch', fetchTargets(getSessionId(location)))).status).toBe(200);
   const other = (await create(ana, 5)).headers.get('location') ?? '';
   expect((await send(ana, 'POST', other, { 'x-http-method-override': 'DELETE' })).status).toBe(204);
   expect((await send(ana, 'HEAD', other, {})).status).toBe(404);
-  // Nowhere else.
-  const made = await ana.post('/api/histories', { name: 'kept' }, { 'x-http-method-override': 'DELETE' });
-  expect(made).toMatchObject({ status: 200, body: { name: 'kept' } });
+  // Other endpoints ignore the header.
+  const created = await ana.post('/api/histories', { name: 'kept' }, { 'x-http-method-override': 'DELETE' });
+  expect(created).toMatchObject({ status: 200, body: { name: 'kept' } });
 });

@@ -1,4 +1,4 @@
-/** Working here without having signed up, as a browser does it: with cookies alone. */
+/** Tests anonymous use of a node from a browser, which identifies itself only by cookies. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { NodeOptions } from '../../../../node/options.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -9,17 +9,17 @@ import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
 
-type Guest = ReturnType<typeof browser>;
+type AnonymousClient = ReturnType<typeof browser>;
 
 function browser(api: TestApi) {
   const visitor = api.browser();
   const cookie = () => visitor.cookies.get('galaxysession') ?? '';
-  /** What a form of sign-in sends beside its own fields. */
+  /** Returns the CSRF field that the sign-in and sign-up forms send. */
   const form = () => ({ session_csrf_token: api.core.accounts.sessions.open(cookie())?.csrf });
   return { ...visitor, cookie, form };
 }
 
-async function withVisitor(options: Partial<NodeOptions> = {}) {
+async function withAnonymousUser(options: Partial<NodeOptions> = {}) {
   const api = await openTestApi(options);
   const visitor = browser(api);
   const { body: history } = await visitor.get('/history/current_history_json');
@@ -28,9 +28,9 @@ async function withVisitor(options: Partial<NodeOptions> = {}) {
 
 const signUp = { email: 'mia@example.org', username: 'mia', password: 'long enough', confirm: 'long enough' };
 
-describe('a visitor', () => {
-  it('has one history of her own, uploads into it and runs tools', async () => {
-    const { api, visitor, history } = await withVisitor();
+describe('an anonymous user', () => {
+  it('has one history, and can upload to it and run tools', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
     expect(history).toMatchObject({ name: 'Unnamed history', username: null, user_id: null, empty: true });
     const dataset = (await visitor.paste(history.id, 'mine\n')).body.outputs[0];
     expect((await visitor.get(`/api/datasets/${dataset.id}/display`)).text).toBe('mine\n');
@@ -50,7 +50,7 @@ describe('a visitor', () => {
     expect((await api.anonymous.get('/api/users', { 'x-api-key': MASTER_KEY })).body).toEqual([]);
   });
 
-  it("gets a tool's form when her first page asks for it before her history", async () => {
+  it('gets a tool form when the first page requests it before the history exists', async () => {
     const visitor = browser(await openTestApi());
     await visitor.get('/?tool_id=cat1');
     const fromPage = { 'sec-fetch-site': 'same-origin' };
@@ -61,43 +61,43 @@ describe('a visitor', () => {
     expect(form).toMatchObject({ status: 200, body: { id: 'cat1', history_id: history.body.id } });
   });
 
-  it('is asked to sign in for what needs a name', async () => {
-    const { visitor, history } = await withVisitor();
-    const refused = { status: 403, body: { err_code: 403001 } };
-    expect(await visitor.post('/api/histories', { name: 'Another' })).toMatchObject(refused);
-    expect(await visitor.put(`/api/histories/${history.id}/publish`)).toMatchObject(refused);
-    expect(await visitor.put(`/api/histories/${history.id}`, { importable: true })).toMatchObject(refused);
-    expect(await visitor.post('/api/users/current/api_key')).toMatchObject(refused);
-    expect(await visitor.post('/api/pages', { title: 'Mine' })).toMatchObject(refused);
-    expect(await visitor.get('/api/users')).toMatchObject(refused);
+  it('must sign in for features that require a registered account', async () => {
+    const { visitor, history } = await withAnonymousUser();
+    const rejected = { status: 403, body: { err_code: 403001 } };
+    expect(await visitor.post('/api/histories', { name: 'Another' })).toMatchObject(rejected);
+    expect(await visitor.put(`/api/histories/${history.id}/publish`)).toMatchObject(rejected);
+    expect(await visitor.put(`/api/histories/${history.id}`, { importable: true })).toMatchObject(rejected);
+    expect(await visitor.post('/api/users/current/api_key')).toMatchObject(rejected);
+    expect(await visitor.post('/api/pages', { title: 'Mine' })).toMatchObject(rejected);
+    expect(await visitor.get('/api/users')).toMatchObject(rejected);
     expect((await visitor.get('/api/whoami')).body).toBeNull();
   });
 
-  it('sees of others what is for everybody, and others see nothing of hers', async () => {
-    const { api, visitor, history } = await withVisitor();
+  it('can read only shared data, and has data that other users cannot read', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
     const dataset = (await visitor.paste(history.id, 'mine\n')).body.outputs[0];
     const ana = await api.user('ana');
     const own = (await ana.post('/api/histories', { name: 'Of Ana' })).body;
-    const hers = (await ana.paste(own.id, 'of Ana\n')).body.outputs[0];
+    const anasDataset = (await ana.paste(own.id, 'of Ana\n')).body.outputs[0];
     const other = browser(api);
     await other.get('/history/current_history_json');
-    for (const somebody of [ana, other, api.anonymous]) {
-      expect((await somebody.get(`/api/histories/${history.id}`)).status).toBe(403);
-      expect((await somebody.put(`/api/histories/${history.id}`, { name: 'taken' })).status).toBe(403);
+    for (const client of [ana, other, api.anonymous]) {
+      expect((await client.get(`/api/histories/${history.id}`)).status).toBe(403);
+      expect((await client.put(`/api/histories/${history.id}`, { name: 'taken' })).status).toBe(403);
     }
     expect((await other.get(`/api/datasets/${dataset.id}/display`)).status).toBe(403);
     expect((await visitor.get(`/api/histories/${own.id}`)).status).toBe(403);
-    expect((await visitor.get(`/api/datasets/${hers.id}/display`)).status).toBe(403);
+    expect((await visitor.get(`/api/datasets/${anasDataset.id}/display`)).status).toBe(403);
     await ana.put(`/api/histories/${own.id}/enable_link_access`);
     await visitor.get('/u/ana/h/of-ana');
-    expect((await visitor.get(`/api/datasets/${hers.id}/display`)).text).toBe('of Ana\n');
+    expect((await visitor.get(`/api/datasets/${anasDataset.id}/display`)).text).toBe('of Ana\n');
     const copy = (await visitor.post('/api/histories', { history_id: own.id })).body;
     expect(copy.name).toBe("Copy of 'Of Ana'");
     expect((await visitor.get('/api/histories')).body).toMatchObject([{ id: copy.id }]);
   });
 
-  it('keeps what she made when she signs up', async () => {
-    const { visitor, history } = await withVisitor();
+  it('retains the history after signing up', async () => {
+    const { visitor, history } = await withAnonymousUser();
     const dataset = (await visitor.paste(history.id, 'mine\n')).body.outputs[0];
     const before = visitor.cookie();
     expect((await visitor.post('/user/create', { ...signUp, ...visitor.form() })).body).toMatchObject({
@@ -112,14 +112,14 @@ describe('a visitor', () => {
       username: 'mia',
     });
     expect((await visitor.get(`/api/datasets/${dataset.id}/display`)).text).toBe('mine\n');
-    // The cookie of the visitor is no way into the account.
+    // The old anonymous cookie must not give access to the registered account.
     expect((await visitor.get('/api/histories', { cookie: `galaxysession=${before}` })).body).toEqual([]);
   });
 
   it.each(['/history/current_history_json', '/api/notifications'])(
-    'stays signed in when a poll of %s with the old cookie is answered after the sign-up',
+    'stays signed in when a poll of %s with the old cookie completes after the sign-up',
     async (path) => {
-      const { visitor } = await withVisitor();
+      const { visitor } = await withAnonymousUser();
       const cookie = `galaxysession=${visitor.cookie()}`;
       await visitor.post('/user/create', { ...signUp, ...visitor.form() });
       await visitor.get(path, { cookie, 'sec-fetch-site': 'same-origin', 'sec-fetch-dest': 'empty' });
@@ -127,8 +127,8 @@ describe('a visitor', () => {
     },
   );
 
-  it('finds what she made in the account that she signs in to', async () => {
-    const { api, visitor, history } = await withVisitor();
+  it('has the history moved to the existing account after signing in', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
     const mia = await api.user('mia');
     const old = (await mia.post('/api/histories', { name: 'Old' })).body;
     const dataset = (await visitor.paste(history.id, 'mine\n')).body.outputs[0];
@@ -144,8 +144,8 @@ describe('a visitor', () => {
     expect(await mia.get(`/api/datasets/${dataset.id}`)).toMatchObject({ status: 404 });
   });
 
-  it('finds an upload that was under way when she signed in as soon as it has ended', async () => {
-    const { api, visitor, history } = await withVisitor();
+  it('has an upload that was in progress at sign-in moved once it finishes', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
     const mia = await api.user('mia');
     api.jobs.endsUploads = false;
     const upload = (await visitor.paste(history.id, 'late\n')).body;
@@ -159,7 +159,7 @@ describe('a visitor', () => {
   });
 });
 
-/** Both clocks advance, because a step of the wall clock alone expires nothing. */
+/** Runs `work` 31 days in the future. Both clocks advance, because a wall clock jump alone expires nothing. */
 async function aMonthLater(work: () => Promise<void>): Promise<void> {
   const spies = (['now', 'monotonic'] as const).map((name) => {
     const later = systemClock[name]() + 31 * 24 * 3_600_000;
@@ -172,9 +172,9 @@ async function aMonthLater(work: () => Promise<void>): Promise<void> {
   }
 }
 
-describe('after a month', () => {
-  it('a visitor who comes just after a slow clock was corrected keeps her data', async () => {
-    const { api } = await withVisitor();
+describe('expiry of anonymous accounts', () => {
+  it('spares an account created just after a slow clock was corrected', async () => {
+    const { api } = await withAnonymousUser();
     const { accounts, log } = api.core;
     const monotonic = systemClock.monotonic.bind(systemClock);
     let passedMs = 0;
@@ -193,14 +193,14 @@ describe('after a month', () => {
     }
   });
 
-  it('what a visitor made is gone, and not what somebody has who signed up, whatever a crash left of her visit', async () => {
-    const { api, visitor, history } = await withVisitor();
+  it('purges anonymous data, but not that of a user who signed up, even if the sign-up was interrupted', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
     const { visitors } = api.core.accounts;
     await visitor.paste(history.id, 'hers\n');
     const gone = browser(api);
     const { id: left } = (await gone.get('/history/current_history_json')).body;
     await gone.paste(left, 'left\n');
-    const accountOf = ({ cookie }: Guest) => api.core.accounts.sessions.open(cookie())?.account ?? '';
+    const accountOf = ({ cookie }: AnonymousClient) => api.core.accounts.sessions.open(cookie())?.account ?? '';
     const accounts = [accountOf(visitor), accountOf(gone)];
     vi.spyOn(visitors, 'signedUp').mockRejectedValueOnce(new Error('the disk is full'));
     await visitor.post('/user/create', { ...signUp, ...visitor.form() });
@@ -209,8 +209,8 @@ describe('after a month', () => {
     expect(views.map((view) => [...view.list('dataset')].map(({ purged }) => purged))).toEqual([[false], [true]]);
   });
 
-  it('a large history of a visitor is purged in slices, and her cookie ends with the first', async () => {
-    const { api, visitor, history } = await withVisitor();
+  it('purges a large history in batches, and invalidates the session in the first batch', async () => {
+    const { api, visitor, history } = await withAnonymousUser();
     const { log, accounts } = api.core;
     const account = accounts.sessions.open(visitor.cookie())?.account ?? '';
     const ids = Array.from({ length: 3 * STEPS_PER_YIELD }, (_, index) => hex(0x1000 + index));
@@ -224,21 +224,21 @@ describe('after a month', () => {
   });
 });
 
-describe('whether there are visitors', () => {
-  it('is a matter of the option, and by default of who can reach the node', async () => {
-    const asked = async (options: Partial<NodeOptions>) => {
-      const { api, history } = await withVisitor(options);
+describe('anonymous access', () => {
+  it('follows requireLogin, whose default depends on whether the node has a public URL', async () => {
+    const allowsAnonymous = async (options: Partial<NodeOptions>) => {
+      const { api, history } = await withAnonymousUser(options);
       const { require_login } = (await api.anonymous.get('/api/configuration')).body;
       expect(require_login).toBe(history === null);
       return history !== null;
     };
-    expect(await asked({})).toBe(true);
-    expect(await asked({ requireLogin: true })).toBe(false);
-    expect(await asked({ publicUrl: 'https://galaxy.example.org' })).toBe(false);
-    expect(await asked({ publicUrl: 'https://galaxy.example.org', requireLogin: false })).toBe(true);
+    expect(await allowsAnonymous({})).toBe(true);
+    expect(await allowsAnonymous({ requireLogin: true })).toBe(false);
+    expect(await allowsAnonymous({ publicUrl: 'https://galaxy.example.org' })).toBe(false);
+    expect(await allowsAnonymous({ publicUrl: 'https://galaxy.example.org', requireLogin: false })).toBe(true);
   });
 
-  it('leaves no trace of who only looked', async () => {
+  it('creates no account for a request that only loads a page', async () => {
     const api = await openTestApi();
     const visitor = browser(api);
     await visitor.get('/', { accept: 'text/html' });

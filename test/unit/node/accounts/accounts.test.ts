@@ -26,57 +26,57 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-describe('the rules of names', () => {
-  it('accept what Galaxy accepts and give it back trimmed', () => {
+describe('the rules for e-mail addresses, names and passwords', () => {
+  it('accept what Galaxy accepts and return the trimmed value', () => {
     expect(checkEmail(' Ada.Lovelace+x@mail.example.org ')).toBe('Ada.Lovelace+x@mail.example.org');
     expect(checkUsername('ada_l-1.2')).toBe('ada_l-1.2');
     expect(checkPassword('123456', '123456')).toBe('123456');
   });
 
   it.each(['', 'a', 'a@b', '@b.c', 'a b@c.de', 'a@b@c.de', `${'a'.repeat(251)}@b.cd`, '"<x>"@b.cd'])(
-    'refuse the address %s',
+    'reject the address %s',
     (email) => expect(() => checkEmail(email)).toThrow(/email address/i),
   );
 
-  it.each(['', ' ', 'Ada', 'a b c', 'ada/x', 'ädä', 'a'.repeat(256)])('refuse the name %s', (name) =>
+  it.each(['', ' ', 'Ada', 'a b c', 'ada/x', 'ädä', 'a'.repeat(256)])('reject the name %s', (name) =>
     expect(() => checkUsername(name)).toThrow(/Public name/),
   );
 });
 
-describe('the sealer', () => {
-  it('opens what it sealed, for the same owner only, and never what was changed', () => {
-    const sealer = new SecretCipher(random.bytes(32), { random });
+describe('SecretCipher', () => {
+  it('decrypts a secret only for the same owner, and only if it is unaltered', () => {
+    const cipher = new SecretCipher(random.bytes(32), { random });
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme', maxLength: 100 }), fc.nat(), (text, at) => {
-        const sealed = sealer.seal(text, ACCOUNT);
-        expect(sealer.open(sealed, ACCOUNT)).toBe(text);
-        expect(sealer.open(sealed, 'fedcba9876543210')).toBeUndefined();
+        const sealed = cipher.seal(text, ACCOUNT);
+        expect(cipher.open(sealed, ACCOUNT)).toBe(text);
+        expect(cipher.open(sealed, 'fedcba9876543210')).toBeUndefined();
         const bytes = Buffer.from(sealed.slice(3), 'base64url');
-        const place = at % bytes.length;
-        bytes[place] = (bytes[place] as number) ^ 1;
-        expect(sealer.open(`v1.${bytes.toString('base64url')}`, ACCOUNT)).toBeUndefined();
+        const index = at % bytes.length;
+        bytes[index] = (bytes[index] as number) ^ 1;
+        expect(cipher.open(`v1.${bytes.toString('base64url')}`, ACCOUNT)).toBeUndefined();
       }),
       { numRuns: 50 },
     );
-    for (const text of ['', 'v1.', 'v1.AAAA', 'v2.x', 'nonsense']) expect(sealer.open(text, ACCOUNT)).toBeUndefined();
+    for (const text of ['', 'v1.', 'v1.AAAA', 'v2.x', 'nonsense']) expect(cipher.open(text, ACCOUNT)).toBeUndefined();
   });
 
-  it('keeps its key in a file that only the owner reads, and finds it again', async () => {
+  it('stores its key in a file that only the owner can read, and loads it again', async () => {
     const file = join(folder, 'sealing.key');
     const sealed = (await loadSecretCipher(file, { random })).seal('a key', ACCOUNT);
     expect((await stat(file)).mode % 0o1000).toBe(0o600);
     expect((await loadSecretCipher(file, { random })).open(sealed, ACCOUNT)).toBe('a key');
   });
 
-  it('makes one key when several processes start at once', async () => {
+  it('creates a single key when several processes start concurrently', async () => {
     const file = join(folder, 'sealing.key');
     const opened = await Promise.all([1, 2, 3].map(() => loadSecretCipher(file, { random })));
     const again = await loadSecretCipher(file, { random });
-    for (const sealer of opened) expect(again.open(sealer.seal('x', ACCOUNT), ACCOUNT)).toBe('x');
+    for (const cipher of opened) expect(again.open(cipher.seal('x', ACCOUNT), ACCOUNT)).toBe('x');
     expect(await readdir(folder)).toEqual(['sealing.key']);
   });
 
-  it('refuses a file that others can read or that holds something else', async () => {
+  it('rejects a key file that is malformed or readable by others', async () => {
     const file = join(folder, 'sealing.key');
     await loadSecretCipher(file, { random });
     await chmod(file, 0o644);
@@ -89,7 +89,7 @@ describe('the sealer', () => {
 });
 
 describe('API keys', () => {
-  it('name their account', () => {
+  it('contain their account id', () => {
     expect(accountOfApiKey(newApiKey(ACCOUNT, random))).toBe(ACCOUNT);
     for (const text of ['', ACCOUNT, 'z'.repeat(48), 'A'.repeat(48)]) expect(accountOfApiKey(text)).toBeUndefined();
   });
@@ -98,7 +98,7 @@ describe('API keys', () => {
 describe('passwords', () => {
   const passwords = new Passwords({ memoryKiB: 8, iterations: 1, parallelism: 1 });
 
-  it('are kept as argon2id with their cost, never twice the same', async () => {
+  it('are stored as salted argon2id hashes with their cost parameters', async () => {
     const [one, two] = await Promise.all([passwords.hash('secret'), passwords.hash('secret')]);
     expect(one).toMatch(/^\$argon2id\$v=19\$m=8,t=1,p=1\$/);
     expect(one).not.toBe(two);
@@ -108,17 +108,17 @@ describe('passwords', () => {
     expect(await passwords.verifyNobody('nobody has this password')).toBe(false);
   });
 
-  it('a crowd waits in a bounded line', async () => {
+  it('are hashed through a bounded queue that rejects the excess', async () => {
     const results = await Promise.allSettled(Array.from({ length: 200 }, () => passwords.hash('secret')));
-    const refused = results.filter((result) => result.status === 'rejected');
-    expect(refused).toHaveLength(70);
-    for (const { reason } of refused) expect(reason).toMatchObject({ code: 'accounts/busy' });
+    const rejected = results.filter((result) => result.status === 'rejected');
+    expect(rejected).toHaveLength(70);
+    for (const { reason } of rejected) expect(reason).toMatchObject({ code: 'accounts/busy' });
     expect(await passwords.verify(await passwords.hash('again'), 'again')).toBe(true);
   });
 });
 
 describe('failed sign-ins', () => {
-  it('lock one login for one address, and an address after many logins, for a while', () => {
+  it('temporarily block one login from an address, and the whole address after many logins', () => {
     const clock = new ManualClock();
     const attempts = new SignInThrottle({ clock });
     for (let n = 0; n < 10; n++) attempts.failed('ada', '10.0.0.1');
@@ -131,13 +131,13 @@ describe('failed sign-ins', () => {
     expect(attempts.allowed('ada', '10.0.0.1')).toBe(true);
   });
 
-  it('are forgotten for a login that succeeds, and never fill the memory', () => {
+  it('are cleared by a successful sign-in, and use bounded memory', () => {
     const attempts = new SignInThrottle({ clock: new ManualClock() });
     for (let n = 0; n < 9; n++) attempts.failed('ada', 'a');
     attempts.succeeded('ada', 'a');
     attempts.failed('ada', 'a');
     expect(attempts.allowed('ada', 'a')).toBe(true);
-    // Signing in costs an address nothing, and wipes out no guess at another login.
+    // Successful sign-ins do not count against an address, and do not clear its failures for other logins.
     for (let n = 0; n < 100; n++) attempts.succeeded('bob', 'b');
     expect(attempts.allowed('eve', 'b')).toBe(true);
     for (let n = 0; n < 60; n++) attempts.failed(`guess${n}`, 'b');
@@ -160,7 +160,7 @@ describe('the local directory', () => {
   });
   afterEach(() => store.close());
 
-  it('claims a name once, finds it in any case, and repeats an answer that was lost', async () => {
+  it('claims a name idempotently for one account only, and finds it case-insensitively', async () => {
     const first = await directory.claim(claim);
     expect(first).toEqual({ ...claim, home: 'me', epoch: 0 });
     expect(await directory.claim(claim)).toEqual(first);
@@ -176,13 +176,13 @@ describe('the local directory', () => {
     expect(await directory.byId(other.account)).toBeUndefined();
   });
 
-  it('gives a name to exactly one of many at once', async () => {
+  it('grants a name to exactly one of many concurrent claims', async () => {
     const claims = Array.from({ length: 20 }, (_, n) => ({ ...claim, account: n.toString(16).padStart(16, '0') }));
     const results = await Promise.allSettled(claims.map((one) => directory.claim(one)));
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
   });
 
-  it('frees a name that was changed, and not before', async () => {
+  it('releases a name only after its owner has changed it', async () => {
     await directory.claim(claim);
     await directory.update(ACCOUNT, { email: 'new@example.org' });
     expect(await directory.find('ada@example.org')).toBeUndefined();
@@ -194,7 +194,7 @@ describe('the local directory', () => {
     expect((await directory.byId(ACCOUNT))?.email).toBe('NEW@example.org');
   });
 
-  it('a revoked key never comes back', async () => {
+  it('does not accept a revoked key again', async () => {
     await directory.claim(claim);
     const key = { account: ACCOUNT, hash: 'h', revoked: false };
     await directory.putKey(key);
@@ -208,7 +208,7 @@ describe('the local directory', () => {
 describe('sessions', () => {
   const none: LeaseSource = { current: () => undefined };
 
-  async function people() {
+  async function setUp() {
     const [node, other, coordinator] = await Promise.all([NodeKey.generate(), NodeKey.generate(), NodeKey.generate()]);
     const clock = new ManualClock();
     const at = (
@@ -223,21 +223,21 @@ describe('sessions', () => {
     return { node, other, coordinator, clock, at };
   }
 
-  it('hold for the issuers given and for nobody else', async () => {
-    const { node, other, coordinator, at } = await people();
-    const here = at(node, none, { issuers: [node.peerId, coordinator.peerId], coordinator: coordinator.peerId });
-    const session = here.issue(ACCOUNT);
-    expect(here.open(session.token)).toEqual(session.session);
+  it('are valid only from trusted issuers', async () => {
+    const { node, other, coordinator, at } = await setUp();
+    const sessions = at(node, none, { issuers: [node.peerId, coordinator.peerId], coordinator: coordinator.peerId });
+    const session = sessions.issue(ACCOUNT);
+    expect(sessions.open(session.token)).toEqual(session.session);
     const trusted = at(coordinator, none, { issuers: [], coordinator: undefined });
-    expect(here.open(trusted.issue(ACCOUNT).token)?.account).toBe(ACCOUNT);
+    expect(sessions.open(trusted.issue(ACCOUNT).token)?.account).toBe(ACCOUNT);
     const stranger = at(other, none, { issuers: [], coordinator: undefined });
-    expect(here.open(stranger.issue(ACCOUNT).token)).toBeUndefined();
-    for (const text of ['', 'a.b.c', session.token.slice(0, -2)]) expect(here.open(text)).toBeUndefined();
+    expect(sessions.open(stranger.issue(ACCOUNT).token)).toBeUndefined();
+    for (const text of ['', 'a.b.c', session.token.slice(0, -2)]) expect(sessions.open(text)).toBeUndefined();
   });
 
-  it('of another node hold when it attaches its lease for that very account', async () => {
-    const { node, other, coordinator, clock, at } = await people();
-    const here = at(node, none, { issuers: [node.peerId], coordinator: coordinator.peerId });
+  it('from another node are valid if they include its lease for the same account', async () => {
+    const { node, other, coordinator, clock, at } = await setUp();
+    const sessions = at(node, none, { issuers: [node.peerId], coordinator: coordinator.peerId });
     const leaseFor = (account: string, holder: NodeKey, signer: NodeKey): LeaseSource => ({
       current: () => ({
         account,
@@ -247,17 +247,17 @@ describe('sessions', () => {
     });
     const trust = { issuers: [], coordinator: coordinator.peerId };
     const good = at(other, leaseFor(ACCOUNT, other, coordinator), trust).issue(ACCOUNT);
-    expect(here.open(good.token)?.account).toBe(ACCOUNT);
+    expect(sessions.open(good.token)?.account).toBe(ACCOUNT);
     const foreignAccount = at(other, leaseFor('f'.repeat(16), other, coordinator), trust).issue(ACCOUNT);
     const foreignHolder = at(other, leaseFor(ACCOUNT, node, coordinator), trust).issue(ACCOUNT);
-    const selfMade = at(other, leaseFor(ACCOUNT, other, other), trust).issue(ACCOUNT);
-    for (const { token } of [foreignAccount, foreignHolder, selfMade]) expect(here.open(token)).toBeUndefined();
+    const selfSigned = at(other, leaseFor(ACCOUNT, other, other), trust).issue(ACCOUNT);
+    for (const { token } of [foreignAccount, foreignHolder, selfSigned]) expect(sessions.open(token)).toBeUndefined();
   });
 
-  it('of a node that is no member any more hold not, whatever lease it still has', async () => {
-    const { node, other, coordinator, clock, at } = await people();
+  it('from a former member are invalid, even with a lease', async () => {
+    const { node, other, coordinator, clock, at } = await setUp();
     const members = new Set([other.peerId]);
-    const here = at(node, none, {
+    const sessions = at(node, none, {
       issuers: [node.peerId, coordinator.peerId],
       coordinator: coordinator.peerId,
       admits: (peer) => members.has(peer),
@@ -265,22 +265,22 @@ describe('sessions', () => {
     const token = issueLease(coordinator, { account: ACCOUNT, epoch: 7, node: other.peerId }, clock.now());
     const leases: LeaseSource = { current: () => ({ account: ACCOUNT, epoch: 7, token }) };
     const foreign = at(other, leases, { issuers: [], coordinator: coordinator.peerId }).issue(ACCOUNT);
-    expect(here.open(foreign.token)?.account).toBe(ACCOUNT);
+    expect(sessions.open(foreign.token)?.account).toBe(ACCOUNT);
     members.clear();
-    expect(here.open(foreign.token)).toBeUndefined();
-    expect(here.open(here.issue(ACCOUNT).token)).toBeDefined();
+    expect(sessions.open(foreign.token)).toBeUndefined();
+    expect(sessions.open(sessions.issue(ACCOUNT).token)).toBeDefined();
   });
 
-  it('end by themselves, and a token that claims a longer life holds not at all', async () => {
-    const { node, clock, at } = await people();
-    const here = at(node, none, { issuers: [node.peerId], coordinator: undefined });
-    const { token, session } = here.issue(ACCOUNT);
+  it('expire after 12 hours, even if a longer lifetime is configured', async () => {
+    const { node, clock, at } = await setUp();
+    const sessions = at(node, none, { issuers: [node.peerId], coordinator: undefined });
+    const { token, session } = sessions.issue(ACCOUNT);
     clock.advance(12 * 3_600_000 - 1);
-    expect(here.open(token)).toBeDefined();
-    expect(here.isDue(session)).toBe(true);
+    expect(sessions.open(token)).toBeDefined();
+    expect(sessions.isDue(session)).toBe(true);
     clock.advance(1);
-    expect(here.open(token)).toBeUndefined();
-    const greedy = new Sessions(
+    expect(sessions.open(token)).toBeUndefined();
+    const longLived = new Sessions(
       {
         clock,
         random,
@@ -290,22 +290,22 @@ describe('sessions', () => {
       },
       { sessionHours: 1000 },
     );
-    expect(greedy.lifeMs).toBe(12 * 3_600_000);
+    expect(longLived.lifeMs).toBe(12 * 3_600_000);
   });
 
-  it('a renewed one is the same session with a later end', async () => {
-    const { node, clock, at } = await people();
-    const here = at(node, none, { issuers: [node.peerId], coordinator: undefined });
-    const { session } = here.issue(ACCOUNT);
+  it('retain their id and CSRF token when renewed, and expire later', async () => {
+    const { node, clock, at } = await setUp();
+    const sessions = at(node, none, { issuers: [node.peerId], coordinator: undefined });
+    const { session } = sessions.issue(ACCOUNT);
     clock.advance(5 * 3_600_000);
-    const renewed = here.issue(ACCOUNT, session).session;
+    const renewed = sessions.issue(ACCOUNT, session).session;
     expect({ id: renewed.id, csrf: renewed.csrf }).toEqual({ id: session.id, csrf: session.csrf });
     expect(renewed.expiresAt - session.expiresAt).toBe(5 * 3_600_000);
   });
 });
 
 describe('local leases', () => {
-  it('are of epoch 0, signed by the node for itself', async () => {
+  it('have epoch 0 and are signed by the node itself', async () => {
     const signer = await NodeKey.generate();
     const leases = new LocalLeases({ signer, clock: new ManualClock() });
     const lease = leases.current(ACCOUNT);

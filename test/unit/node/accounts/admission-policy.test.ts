@@ -1,4 +1,4 @@
-/** The pure rules for sign-ups and addresses. */
+/** Tests the admission rules for sign-ups and e-mail addresses. */
 import { expect, it } from 'vitest';
 import {
   getAdmissionError,
@@ -27,7 +27,7 @@ it.each([
   }
 });
 
-it('requires a link for addresses that nobody vouches for, if mail can be sent', () => {
+it('requires a confirmation link for unverified addresses if mail is configured', () => {
   const sources = ['user', 'provider', 'verifying-provider', 'admin'] as const;
   const verified = (given: typeof OPEN_ADMISSION_RULES) => sources.filter((source) => needsVerification(given, source));
   const mail = { 'mail.server': '127.0.0.1:25' };

@@ -1,4 +1,4 @@
-/** The audit log's bounds, folding and attribution. */
+/** Tests the audit log's size limits, deduplication and attribution of events to actors. */
 import { expect, it, vi } from 'vitest';
 import { AUDIT_DEDUP_WINDOW_MS, AuditLog } from '../../../../node/accounts/audit-log.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
@@ -14,7 +14,7 @@ async function open(store = new MemoryStore(), eventsMax = 3) {
   return { audit, store, clock, log, numbers };
 }
 
-it('bounds each type separately, and continues after a restart with a lower bound', async () => {
+it('limits each event type separately, and applies a lower limit after a restart', async () => {
   const { audit, store, numbers } = await open();
   await audit.record({ type: 'sign-in' });
   for (let n = 0; n < 9; n++) await audit.record({ type: 'sign-in-failed' });
@@ -25,7 +25,7 @@ it('bounds each type separately, and continues after a restart with a lower boun
   expect(await restarted.numbers()).toEqual([11, 10, 1]);
 });
 
-it('folds identical reads for an hour', async () => {
+it('deduplicates identical reads for an hour', async () => {
   const { audit, clock, numbers } = await open();
   const read = (actor: string) => audit.record({ type: 'read', actor, owner: 'o', kind: 'dataset', id: 'd' });
   await Promise.all([read('a'), read('a'), read('b')]);
@@ -35,7 +35,7 @@ it('folds identical reads for an hour', async () => {
   expect(await numbers({ since: AUDIT_DEDUP_WINDOW_MS })).toEqual([3]);
 });
 
-it('keeps the actors of concurrent work apart, and forgets each at its end', async () => {
+it('tracks the actors of concurrent operations separately, and clears each when its operation finishes', async () => {
   const { audit } = await open();
   const work = (actor: string) =>
     audit.withActor({ actor }, async (end) => {
@@ -54,5 +54,5 @@ it('writes an event to the process log if the store fails', async () => {
   const { audit, store, log } = await open();
   vi.spyOn(store, 'commit').mockRejectedValue(new Error('disk full'));
   await audit.record({ type: 'sign-in', actor: 'a' });
-  expect(log.error.mock.calls).toMatchObject([[{ record: { actor: 'a' } }, 'audit event not stored']]);
+  expect(log.error.mock.calls).toMatchObject([[{ record: { actor: 'a' } }, 'failed to store an audit event']]);
 });

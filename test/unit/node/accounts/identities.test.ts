@@ -1,4 +1,4 @@
-/** Identities at OpenID Connect providers: how the directory is asked for their accounts. */
+/** Tests how accounts are looked up in the directory by their OpenID Connect identities. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,10 +24,10 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-it('one question tells that nobody has an identity, and one more for each time that it was taken back', async () => {
+it('an identity lookup takes one directory query, plus one for each time the identity was unlinked', async () => {
   const directory = new LocalDirectory({ store, peerId: 'me' });
   await directory.claim({ account: ACCOUNT, email: 'nora@example.org', username: 'nora', passwordHash: 'hash' });
-  let questions = 0;
+  let queries = 0;
   const linked = new Map<unknown, object>();
   const view = { list: () => linked.values() } as unknown as AccountView;
   const identities = new LinkedIdentities({
@@ -43,22 +43,22 @@ it('one question tells that nobody has an identity, and one more for each time t
     directory: {
       putKey: (key) => directory.putKey(key),
       byKeyHash: (hash) => {
-        questions += 1;
+        queries += 1;
         return directory.byKeyHash(hash);
       },
     },
     ids: { next: () => `${linked.size}` },
     clock: new ManualClock(),
   });
-  const asked = async () => {
-    questions = 0;
-    return [await identities.accountOf(NORA), questions];
+  const lookUp = async () => {
+    queries = 0;
+    return [await identities.accountOf(NORA), queries];
   };
-  expect(await asked()).toEqual([undefined, 1]);
+  expect(await lookUp()).toEqual([undefined, 1]);
   await identities.link(ACCOUNT, NORA);
-  expect(await asked()).toEqual([ACCOUNT, 1]);
+  expect(await lookUp()).toEqual([ACCOUNT, 1]);
   await identities.unlink(ACCOUNT);
-  expect(await asked()).toEqual([undefined, 2]);
+  expect(await lookUp()).toEqual([undefined, 2]);
   await identities.link(ACCOUNT, NORA);
-  expect(await asked()).toEqual([ACCOUNT, 2]);
+  expect(await lookUp()).toEqual([ACCOUNT, 2]);
 });

@@ -1,4 +1,4 @@
-/** A real node with many accounts: which of them a start, a stranger and an administrator bring into memory. */
+/** Tests which accounts a node with many accounts loads into memory at start-up and for user and admin requests. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { listUserSummaries } from '../../../../node/accounts/user-summary.js';
@@ -28,10 +28,10 @@ import { scratchFolder } from '../../../support/processes.js';
 import { eventually } from '../../../support/stand-alone.js';
 
 const USERS = 30;
-/** Her job has no outcome and no note, as after it came from another node. */
-const WAITING = 20;
-/** Her workflow was under way. */
-const INVOKING = 21;
+/** Index of the user whose job has no outcome and no local record, as if the account had moved from another node. */
+const WAITING_USER = 20;
+/** Index of the user who has a workflow invocation in progress. */
+const INVOKING_USER = 21;
 
 const scratch = scratchFolder();
 const count = new LoadCount();
@@ -44,7 +44,7 @@ let loadedAtStart: number[];
 
 const takeLoaded = () => count.take().map((account) => accounts.indexOf(account));
 
-function thingsOf(user: number): DraftEntry[] {
+function createEntries(user: number): DraftEntry[] {
   const [history, job, dataset] = [historyOf(user), jobOf(user), hex(0x3000 + user)];
   const submitted = jobSubmitted(job, dataset);
   const invocation = { id: hex(0x4000), createdAt: 1, workflow: hex(1), version: hex(2), history, inputs: {} };
@@ -52,14 +52,16 @@ function thingsOf(user: number): DraftEntry[] {
     historyCreated(history),
     { ...submitted, payload: { ...submitted.payload, history } },
     datasetCreated(dataset, 1, { history, job, output: 'out' }),
-    ...(user === WAITING ? [] : [jobEnded(job, { outputs: { out: holding(`bafkr4i${'a'.repeat(52)}`, user + 1) } })]),
-    ...(user === INVOKING ? [{ type: 'invocation.created', payload: invocation }] : []),
+    ...(user === WAITING_USER
+      ? []
+      : [jobEnded(job, { outputs: { out: holding(`bafkr4i${'a'.repeat(52)}`, user + 1) } })]),
+    ...(user === INVOKING_USER ? [{ type: 'invocation.created', payload: invocation }] : []),
   ];
 }
 
 async function get<T>(path: string, key: string): Promise<{ status: number; body: T }> {
-  const answer = await fetch(node.describe().url + path, { headers: { 'x-api-key': key } });
-  return { status: answer.status, body: (await answer.json()) as T };
+  const response = await fetch(node.describe().url + path, { headers: { 'x-api-key': key } });
+  return { status: response.status, body: (await response.json()) as T };
 }
 
 beforeAll(async () => {
@@ -71,20 +73,20 @@ beforeAll(async () => {
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
   };
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: '-', flags });
-  // Each reading is later than the one before, so the jobs end in the order of their users.
+  // The clock advances on every read, so jobs finish in the order of their users.
   let now = systemClock.now() - 3_600_000;
   const clock = { ...systemClock, now: () => ++now };
   const runtime = { random: systemRandom, logger: silentLogger, bundledTools: false, visualizations: false };
   const core = await openNodeCore(options, DataFolder.open(dataFolder, 'node'), { ...runtime, clock });
   for (let user = 0; user < USERS; user++) {
-    const wish = { email: `user${user}@example.org`, username: `user${user}`, password: 'a long password' };
-    const { account } = await core.accounts.signUp(wish);
+    const credentials = { email: `user${user}@example.org`, username: `user${user}`, password: 'a long password' };
+    const { account } = await core.accounts.signUp(credentials);
     accounts.push(account);
     if (user < 2) keys[user === 0 ? 'admin' : 'stranger'] = await core.accounts.keys.create(account);
-    await core.log.append(account, () => thingsOf(user));
+    await core.log.append(account, () => createEntries(user));
   }
   await core.accounts.grantAdmin(accounts[0] as string);
-  // A damaged account comes before the others in every pass.
+  // Add a corrupt account whose key sorts first, so that every scan of the accounts encounters it.
   await core.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), value: 'damaged' }]);
   await core.lifecycle.stop();
 
@@ -98,11 +100,11 @@ beforeAll(async () => {
   node = await createNode(options, DataFolder.open(dataFolder, 'node'), given);
   await node.start();
   loadedAtStart = [];
-  await eventually('both are read', () => loadedAtStart.push(...takeLoaded()) >= 2);
-  // The job's tool is not installed, so it waits once it is taken up. The tests need it to have failed.
-  await eventually('the job is taken up', () => node.parts.jobs.local(jobOf(WAITING))?.state === 'waiting');
-  await node.parts.log.append(accounts[WAITING] as string, () => [
-    jobEnded(jobOf(WAITING), { state: 'error', outputs: {} }),
+  await eventually('both accounts are loaded', () => loadedAtStart.push(...takeLoaded()) >= 2);
+  // The job's tool is not installed, so the recovered job waits. The tests need the job to have failed.
+  await eventually('the job is recovered', () => node.parts.jobs.local(jobOf(WAITING_USER))?.state === 'waiting');
+  await node.parts.log.append(accounts[WAITING_USER] as string, () => [
+    jobEnded(jobOf(WAITING_USER), { state: 'error', outputs: {} }),
   ]);
   await node.parts.jobs.jobSide.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), delete: true }]);
   loadedAtStart.push(...takeLoaded());
@@ -115,11 +117,11 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('a start reads only the accounts with a job or a workflow under way', () => {
-  expect(loadedAtStart.sort()).toEqual([WAITING, INVOKING]);
+it('start-up loads only accounts with a job or workflow in progress', () => {
+  expect(loadedAtStart.sort()).toEqual([WAITING_USER, INVOKING_USER]);
 });
 
-it('a foreign id reads its owner, and an unknown one nobody', async () => {
+it('another user’s item id loads only its owner’s account, and an unknown id loads none', async () => {
   for (const key of Object.values(keys)) {
     for (const kind of ['histories', 'datasets', 'jobs', 'dataset_collections', 'workflows', 'pages', 'invocations']) {
       expect((await get(`/api/${kind}/${hex(0x404)}`, key)).status).toBe(404);
@@ -132,7 +134,7 @@ it('a foreign id reads its owner, and an unknown one nobody', async () => {
   expect(takeLoaded()).toEqual([5, 6]);
 });
 
-it('lists of users and names read no account', async () => {
+it('listing users and looking up logins loads no accounts', async () => {
   const { accounts: all } = node.parts;
   const summaries = await listUserSummaries(all);
   expect(summaries).toHaveLength(USERS);
@@ -145,7 +147,7 @@ it('lists of users and names read no account', async () => {
   expect([count.passes, takeLoaded()]).toEqual([passes, []]);
 });
 
-it("everybody's jobs are looked for only where they can be", async () => {
+it('listing all users’ jobs loads only accounts that can have matching jobs', async () => {
   expect((await get('/api/jobs?view=admin_job_list&state=running&state=new', keys.admin)).body).toEqual([]);
   expect(takeLoaded()).toEqual([]);
   const { body } = await get<{ id: string }[]>('/api/jobs?limit=3&offset=1', keys.admin);

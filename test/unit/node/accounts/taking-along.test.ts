@@ -1,4 +1,4 @@
-/** What a visitor made, in the log of the account that she signed in to. */
+/** Tests copying an anonymous user's data to the account that the user signs in to. */
 import { afterEach, expect, it } from 'vitest';
 import { prepareAnonymousDataCopy } from '../../../../node/accounts/anonymous-data-copy.js';
 import {
@@ -15,7 +15,7 @@ const [DATASET, PAGE, KEY] = ['00000000000000d1', '00000000000000e1', '000000000
 
 afterEach(removeTestLogs);
 
-it('everything but what is about her account comes along, of whatever kind, and nothing keeps its id', async () => {
+it('copies all records except account-level ones, and gives them new ids', async () => {
   const { log } = await openTestLog();
   await log.append(ACCOUNT, () => [
     historyCreated(),
@@ -29,7 +29,7 @@ it('everything but what is about her account comes along, of whatever kind, and 
   expect(dataset?.history).toBe(history?.id);
   expect(page).toMatchObject({ title: `of ${dataset?.id}`, history: history?.id });
   expect([...view.list('key')]).toEqual([]);
-  const kept = [HISTORY, DATASET, PAGE].filter((id) => JSON.stringify([history, dataset, page]).includes(id));
-  expect(kept).toEqual([]);
+  const reusedIds = [HISTORY, DATASET, PAGE].filter((id) => JSON.stringify([history, dataset, page]).includes(id));
+  expect(reusedIds).toEqual([]);
   expect(drafts(view)).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** The tables of the administration pages: searched, ordered, in pages, and for administrators alone. */
+/** Tests searching, sorting, paging and access control in the tables of the admin pages. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -17,7 +17,7 @@ afterAll(closeTestApis);
 
 const rowsOf = async (path: string) => (await admin.get(path)).body;
 
-it('shows users with what they use, as many as a page has', async () => {
+it('lists users with their disk usage, with paging and search', async () => {
   const page = await rowsOf('/admin/users_list?limit=2&offset=1&sort_by=username&sort_desc=false');
   expect(page).toMatchObject({ rows_total: 3, rows: [{ username: 'ben', roles: 'readers' }, { username: 'cleo' }] });
   const found = await rowsOf('/admin/users_list?search=username%3Acle');
@@ -39,13 +39,13 @@ it('shows roles, data types and data tables', async () => {
   });
 });
 
-it('locks the start of jobs, and tells', async () => {
+it('sets and reports the job lock', async () => {
   expect((await admin.put('/api/job_lock', { active: true })).body).toEqual({ active: true });
   expect(api.jobs.isLocked).toBe(true);
   expect((await admin.put('/api/job_lock', { active: false })).body).toEqual({ active: false });
 });
 
-it('is for nobody else', async () => {
+it('rejects users who are not administrators', async () => {
   const other = await api.user('dan');
   for (const path of ['/admin/users_list', '/admin/roles_list', '/admin/data_tables_list', '/api/job_lock']) {
     expect((await other.get(path)).status).toBe(403);

@@ -9,7 +9,7 @@ async function withAdmin() {
   return { ...api, root: await api.user('root', { admin: true }), ana: await api.user('ana') };
 }
 
-it('roles and groups are made, changed, deleted and purged by administrators alone', async () => {
+it('only administrators can create, update, delete and purge roles and groups', async () => {
   const { root, ana } = await withAdmin();
   expect(await ana.post('/api/roles', { name: 'a', description: '' })).toMatchObject({ status: 403 });
   expect(await ana.get('/api/groups')).toMatchObject({ status: 403, body: { err_code: 403006 } });
@@ -39,10 +39,10 @@ it('roles and groups are made, changed, deleted and purged by administrators alo
   ]);
 });
 
-it('a quota is the default, or given to users and groups, and is shown where it counts', async () => {
+it('default and assigned quotas are shown to the user and enforced', async () => {
   const { root, ana } = await withAdmin();
-  const wish = { name: 'small', description: 'for all', amount: '10 MB', operation: '=', default: 'registered' };
-  const { id } = (await root.post('/api/quotas', wish)).body;
+  const payload = { name: 'small', description: 'for all', amount: '10 MB', operation: '=', default: 'registered' };
+  const { id } = (await root.post('/api/quotas', payload)).body;
   expect((await root.get(`/api/quotas/${id}`)).body).toMatchObject({ bytes: 10_485_760, display_amount: '10.0 MB' });
   expect((await ana.get('/api/users/current')).body).toMatchObject({ quota_bytes: 10_485_760, quota_percent: 0 });
   const more = { name: 'more', description: '', amount: '.5 mb', operation: '+', in_users: ['ana@example.org'] };
@@ -56,13 +56,13 @@ it('a quota is the default, or given to users and groups, and is shown where it 
   expect(await root.post('/api/quotas', more)).toMatchObject({ status: 400 });
   expect(await root.post(`/api/quotas/deleted/${id}/undelete`)).toMatchObject({ status: 400 });
   const upload = { 'upload-length': '2000000', 'tus-resumable': '1.0.0' };
-  const refused = await ana.post('/api/upload/resumable_upload', undefined, upload);
-  expect(refused).toMatchObject({ status: 403, body: { err_code: 403002 } });
-  expect(refused.body.err_msg).toMatch(/over your disk quota/);
+  const rejected = await ana.post('/api/upload/resumable_upload', undefined, upload);
+  expect(rejected).toMatchObject({ status: 403, body: { err_code: 403002 } });
+  expect(rejected.body.err_msg).toMatch(/over your disk quota/);
   expect(await ana.get('/api/quotas')).toMatchObject({ status: 403 });
 });
 
-it('an amount is read as people write it', () => {
+it('parses human-readable quota amounts', () => {
   expect(['99 gb', '0.2T', '10000MB', '12', 'Unlimited', '.01 TB'].map(parseQuotaAmount)).toEqual([
     99 * 2 ** 30,
     219902325555,
@@ -74,7 +74,7 @@ it('an amount is read as people write it', () => {
   expect(['', '-1', '1 XB', '1e9', 'GB', '9999999 EB'].map(parseQuotaAmount)).toEqual(Array(6).fill(undefined));
 });
 
-it('the largest given amount counts, then what is added and taken away', () => {
+it('the quota limit is the largest assigned amount, adjusted by increases and decreases', () => {
   const is = (amount: number | null) => ({ operation: '=' as const, amount });
   expect(computeQuotaLimit([], undefined)).toBeUndefined();
   expect(computeQuotaLimit([], is(5))).toBe(5);
@@ -91,7 +91,7 @@ it('the largest given amount counts, then what is added and taken away', () => {
   ).toBe(0);
 });
 
-it('a user is purged only after she was deleted, with everything that was hers, and does not come back', async () => {
+it('purging a user requires prior deletion, removes the user’s data and cannot be undone', async () => {
   const { root, ana } = await withAdmin();
   const history = (await ana.post('/api/histories', { name: 'work' })).body.id;
   const dataset = (await ana.paste(history, 'one')).body.outputs[0].id;

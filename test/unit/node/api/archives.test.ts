@@ -7,11 +7,11 @@ import { textsInZip } from '../../../support/zip.js';
 
 afterEach(closeTestApis);
 
-const packed = (files: Record<string, string>) =>
+const createTarGz = (files: Record<string, string>) =>
   gzipSync(tar(Object.entries(files).map(([path, text]) => ({ path, text }))));
 const HISTORY = JSON.stringify({ name: 'x' });
 
-async function world(options: Partial<NodeOptions> = {}) {
+async function setUp(options: Partial<NodeOptions> = {}) {
   const api = await openTestApi(options);
   const ana = await api.user('ana');
   const history = (await ana.post('/api/histories', { name: 'reads / of ana' })).body.id;
@@ -19,7 +19,7 @@ async function world(options: Partial<NodeOptions> = {}) {
   const paste = async (text: string) => (await ana.paste(history, text)).body.outputs[0].id;
   const hda = async (name: string, text: string) => ({ name, src: 'hda', id: await paste(text) });
   const pair = { name: 's/1', src: 'new_collection', collection_type: 'paired' };
-  const made = await ana.post('/api/dataset_collections', {
+  const created = await ana.post('/api/dataset_collections', {
     name: 'pairs',
     collection_type: 'list:paired',
     history_id: history,
@@ -29,20 +29,20 @@ async function world(options: Partial<NodeOptions> = {}) {
     hide_source_items: true,
   });
   const bytes = async (user: TestUser, url: string) => {
-    const answer = await api.server.app.inject({ method: 'GET', url, headers: { 'x-api-key': user.key } });
-    return { status: answer.statusCode, headers: answer.headers, bytes: answer.rawPayload };
+    const response = await api.server.app.inject({ method: 'GET', url, headers: { 'x-api-key': user.key } });
+    return { status: response.statusCode, headers: response.headers, bytes: response.rawPayload };
   };
   const send = (user: TestUser, archive: Buffer) => {
     const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar.gz"\r\n\r\n';
     const body = Buffer.concat([Buffer.from(head), archive, Buffer.from('\r\n--x--\r\n')]);
     return user.request('POST', '/api/histories', body, { 'content-type': 'multipart/form-data; boundary=x' });
   };
-  return { ...api, ana, history, paste, collection: made.body.id, bytes, send };
+  return { ...api, ana, history, paste, collection: created.body.id, bytes, send };
 }
 
 describe('downloads', () => {
-  it('a collection is one zip with a folder for each list, and nobody else gets it', async () => {
-    const { ana, user, collection, history, bytes } = await world();
+  it('a collection downloads as a zip with a folder per nested collection, and other users are denied', async () => {
+    const { ana, user, collection, history, bytes } = await setUp();
     for (const url of [
       `/api/dataset_collections/${collection}/download`,
       `/api/histories/${history}/contents/dataset_collections/${collection}/download`,
@@ -59,8 +59,8 @@ describe('downloads', () => {
     expect((await bytes(bob, `/api/histories/${history}/contents/archive?dry_run=false`)).status).toBe(403);
   });
 
-  it('what a query finds in a history is one zip, or a list of what would be in it', async () => {
-    const { ana, history, paste, bytes } = await world();
+  it('matching history items download as one zip, and a dry run lists its paths', async () => {
+    const { ana, history, paste, bytes } = await setUp();
     await paste('three\n');
     const dry = (await ana.get(`/api/histories/${history}/contents/archive`)).body;
     expect(dry).toEqual([
@@ -73,54 +73,57 @@ describe('downloads', () => {
   });
 });
 
-describe('archives of histories', () => {
-  it.each(['tgz', 'rocrate.zip'])('a history comes back from %s as it went, at another user too', async (format) => {
-    const { ana, user, history, bytes, send } = await world();
-    const body = { model_store_format: format };
-    const asked = await ana.post(`/api/histories/${history}/prepare_store_download`, body);
-    const { storage_request_id: id } = asked.body;
-    expect((await ana.get(`/api/short_term_storage/${id}/ready`)).text).toBe('true');
-    const bob = await user('bob');
-    expect((await bob.get(`/api/short_term_storage/${id}`)).status).toBe(404);
-    const archive = await bytes(ana, `/api/short_term_storage/${id}`);
-    expect(archive.status).toBe(200);
-    const sent = await send(bob, archive.bytes);
-    expect(sent, sent.text).toMatchObject({ status: 200, body: { state: 'ok', message: /reads/ } });
-    expect((await bob.get(`/api/jobs/${sent.body.id}`)).body).toMatchObject({ state: 'ok' });
-    const [made] = (await bob.get('/api/histories')).body;
-    expect(made).toMatchObject({ name: 'reads / of ana', annotation: 'why' });
-    const items = (await bob.get(`/api/histories/${made?.id}/contents?v=dev`)).body;
-    expect(items.map((item) => [item.hid, item.history_content_type, item.visible])).toEqual([
-      [1, 'dataset', false],
-      [2, 'dataset', false],
-      [3, 'dataset_collection', true],
-    ]);
-    const [first] = items;
-    // As it was made, though by nobody here.
-    const jobOf = async (who: typeof bob, dataset: string | undefined) => {
-      const { creating_job: id } = (await who.get(`/api/datasets/${dataset}`)).body;
-      return { id, body: (await who.get(`/api/jobs/${id}`)).body };
-    };
-    const maker = await jobOf(bob, first?.id);
-    const original = (await ana.get(`/api/histories/${history}/contents?v=dev`)).body[0];
-    const theirs = await jobOf(ana, original?.id);
-    expect(maker.id).not.toBe(theirs.id);
-    expect(maker.body).toMatchObject({
-      tool_id: theirs.body.tool_id,
-      state: 'ok',
-      outputs: { output0: { id: first?.id } },
-    });
-    expect((await bob.get(`/api/datasets/${first?.id}/display`)).text).toBe('one\n');
-    const pairs = (await bob.get(`/api/dataset_collections/${items[2].id}`)).body;
-    expect(pairs).toMatchObject({
-      collection_type: 'list:paired',
-      elements: [{ element_identifier: 's/1', object: { elements: [{ element_identifier: 'forward' }, {}] } }],
-    });
-  });
+describe('history archives', () => {
+  it.each(['tgz', 'rocrate.zip'])(
+    'a history exported as %s can be imported unchanged by another user',
+    async (format) => {
+      const { ana, user, history, bytes, send } = await setUp();
+      const body = { model_store_format: format };
+      const prepared = await ana.post(`/api/histories/${history}/prepare_store_download`, body);
+      const { storage_request_id: id } = prepared.body;
+      expect((await ana.get(`/api/short_term_storage/${id}/ready`)).text).toBe('true');
+      const bob = await user('bob');
+      expect((await bob.get(`/api/short_term_storage/${id}`)).status).toBe(404);
+      const archive = await bytes(ana, `/api/short_term_storage/${id}`);
+      expect(archive.status).toBe(200);
+      const sent = await send(bob, archive.bytes);
+      expect(sent, sent.text).toMatchObject({ status: 200, body: { state: 'ok', message: /reads/ } });
+      expect((await bob.get(`/api/jobs/${sent.body.id}`)).body).toMatchObject({ state: 'ok' });
+      const [created] = (await bob.get('/api/histories')).body;
+      expect(created).toMatchObject({ name: 'reads / of ana', annotation: 'why' });
+      const items = (await bob.get(`/api/histories/${created?.id}/contents?v=dev`)).body;
+      expect(items.map((item) => [item.hid, item.history_content_type, item.visible])).toEqual([
+        [1, 'dataset', false],
+        [2, 'dataset', false],
+        [3, 'dataset_collection', true],
+      ]);
+      const [first] = items;
+      // The creating job is imported too, under a new id.
+      const jobOf = async (caller: typeof bob, dataset: string | undefined) => {
+        const { creating_job: id } = (await caller.get(`/api/datasets/${dataset}`)).body;
+        return { id, body: (await caller.get(`/api/jobs/${id}`)).body };
+      };
+      const importedJob = await jobOf(bob, first?.id);
+      const original = (await ana.get(`/api/histories/${history}/contents?v=dev`)).body[0];
+      const originalJob = await jobOf(ana, original?.id);
+      expect(importedJob.id).not.toBe(originalJob.id);
+      expect(importedJob.body).toMatchObject({
+        tool_id: originalJob.body.tool_id,
+        state: 'ok',
+        outputs: { output0: { id: first?.id } },
+      });
+      expect((await bob.get(`/api/datasets/${first?.id}/display`)).text).toBe('one\n');
+      const pairs = (await bob.get(`/api/dataset_collections/${items[2].id}`)).body;
+      expect(pairs).toMatchObject({
+        collection_type: 'list:paired',
+        elements: [{ element_identifier: 's/1', object: { elements: [{ element_identifier: 'forward' }, {}] } }],
+      });
+    },
+  );
 
-  it('the older way to export gives the same', async () => {
-    const { ana, user, history, bytes } = await world();
-    // The client offers what is first in this list.
+  it('the legacy export endpoint also returns an archive', async () => {
+    const { ana, user, history, bytes } = await setUp();
+    // The client offers the first export in this list for download.
     const [usual] = (await ana.get(`/api/histories/${history}/exports`)).body;
     const { download_url: url } = (await ana.put(`/api/histories/${history}/exports`, { gzip: true })).body;
     expect(usual).toMatchObject({ ready: true, up_to_date: true, download_url: url });
@@ -128,32 +131,32 @@ describe('archives of histories', () => {
     expect((await bytes(await user('bob'), url)).status).toBe(404);
   });
 
-  it('what is no archive, or leads out of it, makes nothing', async () => {
-    const { ana, send } = await world();
-    const whole = packed({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[]' });
+  it('rejects invalid archives, and discards datasets whose paths point outside the archive', async () => {
+    const { ana, send } = await setUp();
+    const whole = createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[]' });
     for (const [archive, reason] of [
-      [Buffer.from('no archive at all'), /neither a zip nor a tar/],
+      [Buffer.from('no archive at all'), /not a zip, tar, tar\.gz or tar\.bz2 archive/],
       [whole.subarray(0, whole.length - 20), /ends too early/],
-      [packed({ 'datasets_attrs.txt': '[]' }), /history_attrs/],
-      [packed({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '{' }), /not JSON/],
-      [packed({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":"x"}]' }), /0\.hid/],
-      // The next number in that history would be none.
-      [packed({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":9007199254740991}]' }), /0\.hid/],
+      [createTarGz({ 'datasets_attrs.txt': '[]' }), /history_attrs/],
+      [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '{' }), /not JSON/],
+      [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":"x"}]' }), /0\.hid/],
+      // The next hid in this history would not be a safe integer.
+      [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":9007199254740991}]' }), /0\.hid/],
     ] as const) {
-      const answer = await send(ana, archive);
-      expect([answer.status, answer.body.err_msg]).toEqual([400, expect.stringMatching(reason)]);
+      const response = await send(ana, archive);
+      expect([response.status, response.body.err_msg]).toEqual([400, expect.stringMatching(reason)]);
     }
     const lines = JSON.stringify([{ name: 'secret', extension: 'txt', file_name: '../../../../etc/passwd' }]);
-    const sly = await send(ana, packed({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': lines }));
-    expect(sly.status).toBe(200);
-    const [made] = (await ana.get('/api/histories')).body;
-    const [item] = (await ana.get(`/api/histories/${made?.id}/contents`)).body;
+    const traversal = await send(ana, createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': lines }));
+    expect(traversal.status).toBe(200);
+    const [created] = (await ana.get('/api/histories')).body;
+    const [item] = (await ana.get(`/api/histories/${created?.id}/contents`)).body;
     expect(item).toMatchObject({ name: 'secret', state: 'discarded' });
   });
 
-  it('a report of hundreds of files comes whole, and is copied whole', async () => {
-    const { ana, send } = await world();
-    // With such long names they take more than an entry has room for.
+  it('imports and copies a dataset with 180 extra files', async () => {
+    const { ana, send } = await setUp();
+    // With names this long, the file list does not fit in one log entry.
     const prefix = `datasets/report_files/${'pictures'.repeat(16)}`;
     const files = Array.from({ length: 180 }, (_, at) => ({ prefix, path: `${at}.png`.padStart(99, '0'), text: 'x' }));
     const report = {
@@ -163,26 +166,26 @@ describe('archives of histories', () => {
     const lists = { 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': JSON.stringify([report]) };
     const plain = Object.entries({ ...lists, 'datasets/report.html': '<html>' });
     await send(ana, gzipSync(tar([...plain.map(([path, text]) => ({ path, text })), ...files])));
-    const [made] = (await ana.get('/api/histories')).body;
-    const copy = (await ana.post('/api/histories', { history_id: made?.id })).body.id;
-    for (const history of [made?.id, copy]) {
+    const [created] = (await ana.get('/api/histories')).body;
+    const copy = (await ana.post('/api/histories', { history_id: created?.id })).body.id;
+    for (const history of [created?.id, copy]) {
       const [item] = (await ana.get(`/api/histories/${history}/contents`)).body;
       const extra = (await ana.get(`/api/histories/${history}/contents/${item?.id}/extra_files`)).body;
       expect(extra.filter((one) => JSON.stringify(one).includes('.png'))).toHaveLength(180);
     }
   });
 
-  it('what is more than the node takes is refused, though it comes packed small', async () => {
-    const { ana, user, send } = await world({ 'uploads.sizeMaxBytes': 100_000 });
+  it('rejects an archive whose uncompressed size exceeds the upload limit or the quota', async () => {
+    const { ana, user, send } = await setUp({ 'uploads.sizeMaxBytes': 100_000 });
     const lists = { 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[]' };
     const half = '0'.repeat(60_000);
-    expect((await send(ana, packed({ ...lists, 'datasets/a': half }))).status).toBe(200);
-    const large = await send(ana, packed({ ...lists, 'datasets/a': half, 'datasets/b': half }));
+    expect((await send(ana, createTarGz({ ...lists, 'datasets/a': half }))).status).toBe(200);
+    const large = await send(ana, createTarGz({ ...lists, 'datasets/a': half, 'datasets/b': half }));
     expect(large).toMatchObject({ status: 413, body: { err_msg: expect.stringContaining('100000 bytes') } });
 
     const root = await user('root', { admin: true });
     await root.post('/api/quotas', { name: 'tiny', description: '', amount: '50 KB', default: 'registered' });
-    const over = await send(await user('eve'), packed({ ...lists, 'datasets/a': half }));
+    const over = await send(await user('eve'), createTarGz({ ...lists, 'datasets/a': half }));
     expect(over).toMatchObject({ status: 403, body: { err_msg: expect.stringContaining('disk quota') } });
   });
 });

@@ -1,4 +1,4 @@
-/** What users get by e-mail: a link for a new password, word of finished jobs; and what they send: reports of failed ones. */
+/** Tests the e-mails that a node sends: password reset links, job notifications and error reports. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
@@ -19,26 +19,26 @@ beforeAll(async () => {
 });
 afterAll(closeTestApis);
 
-/** The letters that have come since, when there is one. */
-const nextLetter = async (since: number) => {
+/** Waits for the e-mail that follows the first `since` e-mails, and returns it. */
+const nextEmail = async (since: number) => {
   await vi.waitFor(() => expect(api.letters.length).toBeGreaterThan(since), HANG_MS);
   return api.letters[since] as (typeof api.letters)[number];
 };
 const tokenIn = (text: string) => /\/login\/start\?token=(\S+)/.exec(text)?.[1] ?? '';
 const signIn = (password: string) => api.core.accounts.signIn({ login: 'ada', password, from: 'here' });
 
-it('a forgotten password is replaced with the link in a letter, once', async () => {
+it('an e-mailed password reset link works exactly once', async () => {
   const since = api.letters.length;
-  const asked = await api.anonymous.post('/user/reset_password', { email: 'ada@example.org' });
-  const letter = await nextLetter(since);
-  expect(letter.to).toBe('ada@example.org');
-  expect(letter.text).toContain('https://galaxy.example/login/start?token=');
+  const requested = await api.anonymous.post('/user/reset_password', { email: 'ada@example.org' });
+  const email = await nextEmail(since);
+  expect(email.to).toBe('ada@example.org');
+  expect(email.text).toContain('https://galaxy.example/login/start?token=');
   const stranger = await api.anonymous.post('/user/reset_password', { email: 'nobody@example.org' });
-  expect(stranger.body).toEqual(asked.body);
+  expect(stranger.body).toEqual(requested.body);
 
-  const choice = { token: tokenIn(letter.text), password: 'a new password', confirm: 'a new password' };
-  const slip = await api.anonymous.post('/user/change_password', { ...choice, confirm: 'a slip' });
-  expect([slip.status, slip.body.err_msg]).toEqual([400, "Passwords don't match."]);
+  const choice = { token: tokenIn(email.text), password: 'a new password', confirm: 'a new password' };
+  const mismatch = await api.anonymous.post('/user/change_password', { ...choice, confirm: 'a slip' });
+  expect([mismatch.status, mismatch.body.err_msg]).toEqual([400, "Passwords don't match."]);
   const chosen = await api.anonymous.post('/user/change_password', choice);
   expect(chosen.status).toBe(200);
   expect(String(chosen.headers['set-cookie'])).toContain('galaxysession=');
@@ -48,25 +48,30 @@ it('a forgotten password is replaced with the link in a letter, once', async () 
     password: 'another',
     confirm: 'another',
   });
-  expect([again.status, again.body.err_msg]).toEqual([400, expect.stringContaining('This link')]);
+  expect([again.status, again.body.err_msg]).toEqual([400, expect.stringContaining('This password reset link')]);
   expect((await signIn('a new password')).account).toBe(ada.account);
 });
 
-it("an administrator's link works without e-mail, and for nobody else's account", async () => {
+it('a reset link from an administrator needs no e-mail and works only for its own account', async () => {
   const { url } = await api.passwords.issue(ada.account);
   const [head, body, signature] = tokenIn(url).split('.');
   const payload = JSON.parse(Buffer.from(body ?? '', 'base64url').toString());
   const forged = Buffer.from(JSON.stringify({ ...payload, account: ben.account })).toString('base64url');
-  const wish = { password: 'of somebody else', confirm: 'of somebody else' };
-  const tried = await api.anonymous.post('/user/change_password', { token: `${head}.${forged}.${signature}`, ...wish });
+  const fields = { password: 'of somebody else', confirm: 'of somebody else' };
+  const tried = await api.anonymous.post('/user/change_password', {
+    token: `${head}.${forged}.${signature}`,
+    ...fields,
+  });
   expect(tried.status).toBe(400);
-  const lure = { token: tokenIn(url), ...wish };
-  const lured = await api.anonymous.post('/user/change_password', lure, { origin: 'https://elsewhere.example' });
-  expect([lured.status, lured.headers['set-cookie']]).toEqual([403, undefined]);
-  expect((await api.anonymous.post('/user/change_password', { token: tokenIn(url), ...wish })).status).toBe(200);
+  const crossSiteBody = { token: tokenIn(url), ...fields };
+  const crossSite = await api.anonymous.post('/user/change_password', crossSiteBody, {
+    origin: 'https://elsewhere.example',
+  });
+  expect([crossSite.status, crossSite.headers['set-cookie']]).toEqual([403, undefined]);
+  expect((await api.anonymous.post('/user/change_password', { token: tokenIn(url), ...fields })).status).toBe(200);
 });
 
-it('one letter comes when all jobs of a request have ended', async () => {
+it('sends one e-mail when all jobs of a request have finished', async () => {
   const since = api.letters.length;
   const history = (await ben.post('/api/histories', { name: 'phages' })).body.id;
   const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
@@ -75,15 +80,15 @@ it('one letter comes when all jobs of a request have ended', async () => {
   expect(ran.status).toBe(200);
   expect(api.letters.length).toBe(since);
   await api.jobs.finish(ben.account, ran.body.jobs[0].id, { out_file1: 'a\n' });
-  const letter = await nextLetter(since);
-  expect([letter.to, letter.subject]).toEqual(['ben@example.org', 'Galaxy: 1 job in "phages" ended']);
+  const email = await nextEmail(since);
+  expect([email.to, email.subject]).toEqual(['ben@example.org', 'Galaxy: 1 job in "phages" finished']);
   await vi.waitFor(async () => {
     const view = await api.core.log.view(ben.account);
     expect([...view.list('jobNotice')].map(({ sent }) => sent)).toEqual([true]);
   }, HANG_MS);
 });
 
-it('the end of a job goes through no letters that were sent', async () => {
+it('does not scan previously sent notices when a job finishes', async () => {
   const since = api.letters.length;
   const history = (await ben.post('/api/histories', { name: 'more phages' })).body.id;
   const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
@@ -91,13 +96,13 @@ it('the end of a job goes through no letters that were sent', async () => {
   const { body } = await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs });
   const list = vi.spyOn(MaterialisedAccountView.prototype, 'list');
   await api.jobs.finish(ben.account, body.jobs[0].id, { out_file1: 'a\n' });
-  await nextLetter(since);
+  await nextEmail(since);
   const kinds = list.mock.calls.map(([kind]) => kind);
   list.mockRestore();
   expect(kinds).not.toContain('jobNotice');
 });
 
-it('a report about a failed job goes to who answers for it, and none about the job of another', async () => {
+it('sends a job error report to mail.reportsTo, and only for the job’s owner', async () => {
   const since = api.letters.length;
   const history = (await ben.post('/api/histories', { name: 'failures' })).body.id;
   const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
@@ -109,7 +114,7 @@ it('a report about a failed job goes to who answers for it, and none about the j
   expect((await ada.post(`/api/jobs/${job}/error`, report)).status).toBe(403);
   const sent = await ben.post(`/api/jobs/${job}/error`, report);
   expect(sent.body).toEqual({ messages: [[expect.any(String), 'success']] });
-  const letter = await nextLetter(since);
-  expect([letter.to, letter.replyTo]).toEqual(['help@institute.example', 'ben@example.org']);
-  expect(letter.text).toMatch(/please help[\s\S]*it broke/);
+  const email = await nextEmail(since);
+  expect([email.to, email.replyTo]).toEqual(['help@institute.example', 'ben@example.org']);
+  expect(email.text).toMatch(/please help[\s\S]*it broke/);
 });

@@ -1,4 +1,4 @@
-/** What datasets can be converted to, and the conversion that somebody asks for. */
+/** Tests listing datatype converters and converting datasets on request. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('names the converters that are here, those that fit a collection, and runs one over it', async () => {
+it('lists all converters and those suitable for a collection, and runs one over the collection', async () => {
   writeFileSync(
     join(folder, 'csv_to_tabular.xml'),
     `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
@@ -38,21 +38,21 @@ it('names the converters that are here, those that fit a collection, and runs on
     return (await ana.post('/api/dataset_collections', body)).body.id as string;
   };
   const [one, two, other] = [await paste('csv'), await paste('csv'), await paste('fasta')];
-  const fitting = async (id: string) => (await ana.get(`/api/dataset_collections/${id}/suitable_converters`)).body;
+  const getSuitable = async (id: string) => (await ana.get(`/api/dataset_collections/${id}/suitable_converters`)).body;
   const both = await list(one, two);
-  expect(await fitting(both)).toEqual([
+  expect(await getSuitable(both)).toEqual([
     { tool_id: 'csv_to_tabular', name: 'CSV to tabular', original_type: 'csv', target_type: 'tabular' },
   ]);
-  expect(await fitting(await list(one, other))).toEqual([]);
+  expect(await getSuitable(await list(one, other))).toEqual([]);
 
-  const wish = { src: 'hdca', id: both, source_type: 'csv', target_type: 'tabular', history_id };
-  const made = await ana.post('/api/tools/csv_to_tabular/convert', wish);
-  expect(made.body).toMatchObject({ jobs: [{}, {}], implicit_collections: [{ element_count: 2 }] });
-  expect(await bob.post('/api/tools/csv_to_tabular/convert', wish)).toMatchObject({ status: 404 });
+  const payload = { src: 'hdca', id: both, source_type: 'csv', target_type: 'tabular', history_id };
+  const created = await ana.post('/api/tools/csv_to_tabular/convert', payload);
+  expect(created.body).toMatchObject({ jobs: [{}, {}], implicit_collections: [{ element_count: 2 }] });
+  expect(await bob.post('/api/tools/csv_to_tabular/convert', payload)).toMatchObject({ status: 404 });
   expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
 });
 
-it('a dataset is had in another datatype, which is made once', async () => {
+it('converts a dataset to another datatype once and reuses the result', async () => {
   writeFileSync(
     join(folder, 'csv_to_tabular.xml'),
     `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
@@ -67,17 +67,17 @@ it('a dataset is had in another datatype, which is made once', async () => {
   await ana.put(`/api/histories/${history}/publish`);
   expect((await ana.get(url)).body).toEqual({});
   expect((await bob.get(`${url}/tabular`)).status).toBe(403);
-  const [asked, atOnce] = await Promise.all([ana.get(`${url}/tabular`), ana.get(`${url}/tabular`)]);
-  expect(atOnce.body.id).toBe(asked.body.id);
-  expect(asked).toMatchObject({ status: 200, body: { extension: 'tabular', visible: false, state: 'new' } });
-  expect((await ana.get(`${url}/tabular?keys=id`)).body).toEqual({ id: asked.body.id });
-  expect((await ana.get(url)).body).toEqual({ tabular: asked.body.id });
-  expect((await bob.get(`${url}/tabular`)).body.id).toBe(asked.body.id);
-  const job = (await ana.get(`/api/datasets/${asked.body.id}`)).body.creating_job;
+  const [converted, concurrent] = await Promise.all([ana.get(`${url}/tabular`), ana.get(`${url}/tabular`)]);
+  expect(concurrent.body.id).toBe(converted.body.id);
+  expect(converted).toMatchObject({ status: 200, body: { extension: 'tabular', visible: false, state: 'new' } });
+  expect((await ana.get(`${url}/tabular?keys=id`)).body).toEqual({ id: converted.body.id });
+  expect((await ana.get(url)).body).toEqual({ tabular: converted.body.id });
+  expect((await bob.get(`${url}/tabular`)).body.id).toBe(converted.body.id);
+  const job = (await ana.get(`/api/datasets/${converted.body.id}`)).body.creating_job;
   await jobs.finish(ana.account, job, {}, { message: 'It is no table.' });
-  expect((await ana.get(`${url}/tabular`)).body.id).not.toBe(asked.body.id);
+  expect((await ana.get(`${url}/tabular`)).body.id).not.toBe(converted.body.id);
   expect(await ana.get(`${url}/bam`)).toMatchObject({
     status: 400,
-    body: { err_msg: expect.stringContaining('what can be had: tabular') },
+    body: { err_msg: expect.stringContaining('the available conversions are tabular') },
   });
 });

@@ -1,4 +1,4 @@
-/** Custom builds: made of a list of lengths or of sequences, offered wherever a genome is chosen, taken away again. */
+/** Tests creating custom genome builds from chromosome lengths or FASTA data, listing them and deleting them. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -13,7 +13,7 @@ afterAll(closeTestApis);
 
 const url = '/api/users/current/custom_builds';
 
-it('is made of a text, offered, read by a genome browser, and deleted', async () => {
+it('creates a build from a list of lengths, lists it, serves its chromosomes and deletes it', async () => {
   const body = { name: 'Hamster', 'len|type': 'text', 'len|value': 'chr1 100\nchr2 50\n' };
   expect((await ana.put(`${url}/hamster_v1`, body)).status).toBe(204);
   expect((await ana.get(url)).body).toMatchObject([{ id: 'hamster_v1', name: 'Hamster', count: '2' }]);
@@ -33,7 +33,7 @@ it('is made of a text, offered, read by a genome browser, and deleted', async ()
   expect((await ana.delete(`${url}/hamster_v1`)).status).toBe(404);
 });
 
-it('is made of sequences in a history, and of nothing else', async () => {
+it('creates a build from the user’s own FASTA dataset, and rejects other sources', async () => {
   const history = (await ana.post('/api/histories', { name: 'Genomes' })).body;
   const fasta = (await ana.paste(history.id, '>one\nACGT\n>two\nAC\n')).body.outputs[0];
   const text = (await ana.paste(history.id, 'no sequences\n')).body.outputs[0];

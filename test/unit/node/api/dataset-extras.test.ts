@@ -1,4 +1,4 @@
-/** What scripts do with single datasets and lists, beside reading and changing them. */
+/** Tests further dataset and collection endpoints: copying, updating by id, validation and extra files. */
 import { afterEach, expect, it } from 'vitest';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -17,7 +17,7 @@ async function withDatasets(...texts: string[]) {
   return { ...api, ana, bob: await api.user('bob'), history, ids, collection };
 }
 
-it('items are copied into histories that are there, and into a new one', async () => {
+it('copies items to existing histories and to a new one', async () => {
   const { ana, bob, history, ids, collection } = await withDatasets('a', 'b');
   const other = (await ana.post('/api/histories', { name: 'other' })).body.id;
   const url = `/api/histories/${history}/copy_contents`;
@@ -36,17 +36,17 @@ it('items are copied into histories that are there, and into a new one', async (
       { history_content_type: 'dataset_collection', name: 'all' },
     ]);
   }
-  const refused = async (who: typeof ana, body: object) => (await who.post(url, body)).status;
-  expect(await refused(bob, { source_content, target_history_name: 'mine' })).toBe(403);
-  expect(await refused(ana, { source_content })).toBe(400);
-  expect(await refused(ana, { source_content: [], target_history_ids: [other] })).toBe(400);
+  const postStatus = async (caller: typeof ana, body: object) => (await caller.post(url, body)).status;
+  expect(await postStatus(bob, { source_content, target_history_name: 'mine' })).toBe(403);
+  expect(await postStatus(ana, { source_content })).toBe(400);
+  expect(await postStatus(ana, { source_content: [], target_history_ids: [other] })).toBe(400);
   const bobs = (await bob.post('/api/histories', { name: 'bobs' })).body.id;
-  expect(await refused(ana, { source_content, target_history_ids: [bobs] })).toBe(403);
+  expect(await postStatus(ana, { source_content, target_history_ids: [bobs] })).toBe(403);
   expect((await bob.get(`/api/histories/${bobs}/contents`)).body).toEqual([]);
   expect((await ana.post(`/api/histories/${other}/copy_contents`, { source_content })).status).toBe(404);
 });
 
-it('a list is changed by its own address', async () => {
+it('updates a collection through /api/dataset_collections', async () => {
   const { ana, bob, collection } = await withDatasets('a');
   const url = `/api/dataset_collections/${collection}`;
   const change = { name: 'renamed', tags: ['x'], visible: false };
@@ -57,7 +57,7 @@ it('a list is changed by its own address', async () => {
   expect((await ana.get(url)).body.name).toBe('renamed');
 });
 
-it('what was said of its metadata gives way to its bytes when it is validated', async () => {
+it('validation replaces edited metadata with values detected from the content', async () => {
   const { ana, bob, datasets, history, ids } = await withDatasets('a');
   const [id = ''] = ids;
   const url = `/api/histories/${history}/contents/${id}/validate`;
@@ -70,7 +70,7 @@ it('what was said of its metadata gives way to its bytes when it is validated', 
   expect(await lines()).toEqual({ metadata_data_lines: 1 });
 });
 
-it('an extra file is read by its path, as much of it as is asked for', async () => {
+it('serves an extra file by its path, with range support', async () => {
   const { ana, bob, core, history, ids } = await withDatasets('a');
   const put = (text: string) =>
     core.blobs.put(
@@ -91,7 +91,7 @@ it('an extra file is read by its path, as much of it as is asked for', async () 
     info: '',
     metadata: {},
   };
-  const said = {
+  const payload = {
     id,
     history,
     hid: 9,
@@ -102,7 +102,7 @@ it('an extra file is read by its path, as much of it as is asked for', async () 
     content,
     access: [ana.account],
   };
-  await core.log.append(ana.account, () => [createDraftEntry('dataset.created', said)]);
+  await core.log.append(ana.account, () => [createDraftEntry('dataset.created', payload)]);
   const url = `/api/datasets/${id}/extra_files/raw/images/a%20b.svg`;
   expect(await ana.get(url)).toMatchObject({ status: 200, text: '<svg/> of it' });
   expect((await ana.get(url)).headers['content-security-policy']).toMatch(/^sandbox/);

@@ -1,4 +1,4 @@
-/** Deferred datasets: what stands in their place, and making them real. */
+/** Tests how deferred datasets are displayed and materialised. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 afterAll(closeTestApis);
 
-it('what is deferred keeps its source, and is made real when that is asked for', async () => {
+it('a deferred dataset records its source and is materialised on request', async () => {
   const { body: history } = await anna.post('/api/histories', { name: 'deferred' });
   const fetch = (element: object) => {
     const targets = [{ destination: { type: 'hdas' }, elements: [{ deferred: true, ...element }] }];
@@ -30,15 +30,18 @@ it('what is deferred keeps its source, and is made real when that is asked for',
     hashes: [{ hash_function: 'MD5', hash_value: 'ab12' }],
   });
   const unread = await anna.get(`/api/datasets/${id}/display`);
-  expect([unread.status, unread.body.err_msg]).toEqual([409, expect.stringContaining(`not fetched from ${url} yet`)]);
-  // What the client frames is words, and nothing is offered that would have to read it.
+  expect([unread.status, unread.body.err_msg]).toEqual([
+    409,
+    expect.stringContaining(`has not been downloaded from ${url} yet`),
+  ]);
+  // The client shows the preview in a frame, so the preview is a plain-text explanation.
   const preview = await anna.get(`/datasets/${id}/display/?preview=True`);
   expect([preview.status, preview.headers['content-type']]).toEqual([200, 'text/plain; charset=utf-8']);
-  expect(preview.text).toMatch(/^The data of "reads.bed" is deferred/);
+  expect(preview.text).toMatch(/^The dataset "reads.bed" is deferred/);
 
-  const make = (who: TestUser, content: string) =>
-    who.post(`/api/histories/${history.id}/materialize`, { source: 'hda', content });
-  expect((await make(anna, id)).body).toMatchObject({ name: 'materialize', ignored: false });
+  const materialize = (caller: TestUser, content: string) =>
+    caller.post(`/api/histories/${history.id}/materialize`, { source: 'hda', content });
+  expect((await materialize(anna, id)).body).toMatchObject({ name: 'materialize', ignored: false });
   expect(jobs.fetched.at(-1)?.items).toMatchObject([
     {
       name: 'reads.bed',
@@ -48,9 +51,9 @@ it('what is deferred keeps its source, and is made real when that is asked for',
     },
   ]);
   expect(jobs.fetched.at(-1)?.items[0]).not.toHaveProperty('isDeferred');
-  const [made] = (await anna.get(`/api/histories/${history.id}/contents?v=dev&q=state&qv=ok`)).body;
-  expect((await make(anna, made.id)).status).toBe(400);
-  expect((await make(bert, id)).status).toBeGreaterThanOrEqual(403);
+  const [created] = (await anna.get(`/api/histories/${history.id}/contents?v=dev&q=state&qv=ok`)).body;
+  expect((await materialize(anna, created.id)).status).toBe(400);
+  expect((await materialize(bert, id)).status).toBeGreaterThanOrEqual(403);
 
   const secret = await fetch({ src: 'url', url: 'https://me:secret@data.example.org/x' });
   expect([secret.status, secret.text]).toEqual([400, expect.not.stringContaining('secret')]);

@@ -21,12 +21,15 @@ function isSentTo(directUrl: string, client: string, headers = {}): boolean {
   return getDirectTransferUrl(request, context, 1) === directUrl;
 }
 
-it.each(['10.0.0.5', '[fd00::5]', 'node1', 'galaxy.internal'])('sends only private clients to %s', (host) => {
-  expect(isSentTo(`https://${host}`, PUBLIC_CLIENT)).toBe(false);
-  expect(isSentTo(`https://${host}`, '10.0.0.9')).toBe(true);
-});
+it.each(['10.0.0.5', '[fd00::5]', 'node1', 'galaxy.internal'])(
+  'redirects only clients with private addresses to %s',
+  (host) => {
+    expect(isSentTo(`https://${host}`, PUBLIC_CLIENT)).toBe(false);
+    expect(isSentTo(`https://${host}`, '10.0.0.9')).toBe(true);
+  },
+);
 
-it('keeps proxying for a client that would lose its Authorization header, unless it asks', () => {
+it('keeps proxying for a client that would lose its Authorization header, unless it opts in', () => {
   const url = 'https://galaxy.example.org';
   const authorization = 'Basic YTpi';
   expect(isSentTo(url, PUBLIC_CLIENT)).toBe(true);

@@ -1,4 +1,7 @@
-/** What is too long, too deep or too many gets a refusal with its cause, and what users really send does not. */
+/**
+ * Tests the HTTP server's size, depth and connection limits: excessive requests are rejected with a reason, and
+ * realistic ones are accepted.
+ */
 import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -41,8 +44,8 @@ const deepFile = JSON.stringify({ ...workflow('{}'), creator: '@' }).replace('"@
 
 async function post(path: string, type: string, body: string) {
   const headers = { 'x-api-key': key, 'content-type': type };
-  const answer = await fetch(url + path, { method: 'POST', headers, body });
-  return { status: answer.status, ...((await answer.json()) as object) };
+  const response = await fetch(url + path, { method: 'POST', headers, body });
+  return { status: response.status, ...((await response.json()) as object) };
 }
 
 it.each([
@@ -53,18 +56,18 @@ it.each([
   ['a workflow file', '/api/workflows', PARTS, file(deepFile)],
   ['YAML in brackets', '/api/workflows', PARTS, file(`class: GalaxyWorkflow\nsteps: ${DEEP}`)],
   ['YAML in blocks', '/api/workflows', PARTS, file(`class: GalaxyWorkflow\nsteps:\n${'- '.repeat(50_000)}a`)],
-  ['YAML that holds itself', '/api/workflows', PARTS, file('class: GalaxyWorkflow\nsteps: &a [*a]')],
+  ['self-referencing YAML', '/api/workflows', PARTS, file('class: GalaxyWorkflow\nsteps: &a [*a]')],
   ['the state of a step', '/api/workflows', JSON_TYPE, withState(`{"a":${DEEP}}`)],
-  ['a state that is written twice', '/api/workflows', JSON_TYPE, withState(JSON.stringify({ a: DEEP }))],
-])('too deep: %s', async (_name, path, type, body) => {
+  ['a double-encoded step state', '/api/workflows', JSON_TYPE, withState(JSON.stringify({ a: DEEP }))],
+])('rejects excessive nesting in %s', async (_name, path, type, body) => {
   expect(await post(path, type, body)).toEqual({
     status: 400,
-    err_msg: expect.stringMatching(/ is nested deeper than \d+ levels\. Put fewer/),
+    err_msg: expect.stringMatching(/ is nested deeper than \d+ levels\. Reduce the nesting/),
     err_code: 400008,
   });
 });
 
-it('the depth of a text is that of its value, whatever its strings hold', () => {
+it('the depth check on JSON text agrees with the parsed value, whatever its strings contain', () => {
   const string = fc.string({ unit: fc.constantFrom(...'[]{}"\\a') });
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(
@@ -98,30 +101,30 @@ it.each([
   ['10,000 parameters', `GET /api/histories?${fields(10_000)} HTTP/1.1`, 414, 'fewer or shorter query parameters'],
   ['a URL of 1 MB', `GET /${'a'.repeat(1e6)} HTTP/1.1`, 414, 'URL of the request is longer than 16 KiB'],
   ['a header of 16 MB', `GET / HTTP/1.1\r\nX-Long: ${'a'.repeat(16e6)}`, 431, 'larger than 16 KiB'],
-  ['what is no HTTP', '\x16\x03\x01', 400, 'not https://'],
-])('a client that sends all of it before it reads is told: %s', async (_name, head, status, said) => {
+  ['data that is not HTTP', '\x16\x03\x01', 400, 'not https://'],
+])('a client that reads only after sending everything gets the error for %s', async (_name, head, status, message) => {
   const socket = connect(Number(new URL(url).port), '127.0.0.1').pause();
   await new Promise((sent, failed) => socket.on('error', failed).write(`${head}\r\nHost: x\r\n\r\n`, sent));
-  const [answered, body = ''] = (await text(socket)).split('\r\n\r\n');
-  expect(answered).toContain(`HTTP/1.1 ${status} `);
-  expect(JSON.parse(body)).toEqual({ err_msg: expect.stringContaining(said), err_code: 400008 });
+  const [responseHead, body = ''] = (await text(socket)).split('\r\n\r\n');
+  expect(responseHead).toContain(`HTTP/1.1 ${status} `);
+  expect(JSON.parse(body)).toEqual({ err_msg: expect.stringContaining(message), err_code: 400008 });
 });
 
-it('kept connections do not shut a new user out', async () => {
-  const door = await openDoor({ server: { room: { connectionsMax: 1, perClientMax: 1 } } });
+it('idle keep-alive connections do not block a new client', async () => {
+  const fixture = await openDoor({ server: { room: { connectionsMax: 1, perClientMax: 1 } } });
   try {
-    const started = await door.server.start();
-    const kept = connect(started.port, '127.0.0.1');
-    kept.write('GET /api/version HTTP/1.1\r\nHost: x\r\n\r\n');
-    await once(kept, 'data');
-    const [answer] = await Promise.all([fetch(`${started.url}/api/version`), once(kept, 'close')]);
-    expect(answer.status).toBe(200);
+    const started = await fixture.server.start();
+    const idle = connect(started.port, '127.0.0.1');
+    idle.write('GET /api/version HTTP/1.1\r\nHost: x\r\n\r\n');
+    await once(idle, 'data');
+    const [response] = await Promise.all([fetch(`${started.url}/api/version`), once(idle, 'close')]);
+    expect(response.status).toBe(200);
   } finally {
-    await door.close();
+    await fixture.close();
   }
 });
 
-/** A server with a route that answers only after `release`. */
+/** Starts a server with a route, `/hold`, that responds only after `release` is called. */
 async function withHeldRoute(settings: Parameters<typeof openDoor>[0] = {}) {
   const events = new EventEmitter();
   const hold = (app: FastifyInstance) => {
@@ -130,13 +133,18 @@ async function withHeldRoute(settings: Parameters<typeof openDoor>[0] = {}) {
       return once(events, 'released');
     });
   };
-  const door = await openDoor({ ...settings, server: { ...settings.server, routes: [hold] } });
-  onTestFinished(() => door.close());
-  const address = await door.server.start();
-  return { ...address, server: door.server, held: () => once(events, 'held'), release: () => events.emit('released') };
+  const fixture = await openDoor({ ...settings, server: { ...settings.server, routes: [hold] } });
+  onTestFinished(() => fixture.close());
+  const address = await fixture.server.start();
+  return {
+    ...address,
+    server: fixture.server,
+    held: () => once(events, 'held'),
+    release: () => events.emit('released'),
+  };
 }
 
-it('one client behind a trusted proxy cannot take all connections', async () => {
+it('one client behind a trusted proxy cannot use up all connections', async () => {
   const { url, held, release } = await withHeldRoute({
     options: { trustedProxies: ['127.0.0.1/32'] },
     server: { room: { connectionsMax: 8, perClientMax: 1 } },
@@ -154,7 +162,7 @@ it('one client behind a trusted proxy cannot take all connections', async () => 
   expect((await get('/api/version', '192.0.2.1')).status).toBe(200);
 });
 
-it("a stopping node refuses a request on an open connection in Galaxy's format", async () => {
+it('a stopping node rejects a request on an open connection with a Galaxy-format error', async () => {
   const { port, server, held, release } = await withHeldRoute();
   const socket = connect(port, '127.0.0.1');
   socket.write('GET /hold HTTP/1.1\r\nHost: x\r\n\r\n');
@@ -165,7 +173,7 @@ it("a stopping node refuses a request on an open connection in Galaxy's format",
   await once(server.httpServer, 'request');
   release();
   expect(await text(socket)).toMatch(
-    / 200 .* 503 .*retry-after: 5.*"err_msg":"This server is stopping.*"err_code":503001/s,
+    / 200 .* 503 .*retry-after: 5.*"err_msg":"This server is shutting down.*"err_code":503001/s,
   );
   await stopped;
 });

@@ -43,7 +43,7 @@ it('a dataset is described and read by its DRS id', async () => {
   });
 });
 
-it('what is restricted, of a library, or no id at all is no DRS object', async () => {
+it('does not serve restricted datasets, library datasets or malformed ids as DRS objects', async () => {
   const { ana, user, object, id, anonymous } = await withDataset('secret');
   const bob = await user('bob');
   expect((await anonymous.get(object)).status).toBe(403);
@@ -58,12 +58,12 @@ it('what is restricted, of a library, or no id at all is no DRS object', async (
   expect((await ana.get('/ga4gh/drs/v1/objects/hda-nonsense')).body).toMatchObject({ err_code: 400009 });
 });
 
-it('a checksum is worked out when it is asked for, and stays with the dataset and its copies', async () => {
+it('computes a checksum on request and stores it with the dataset and its copies', async () => {
   const { ana, user, id, history, core } = await withDataset('count me');
-  const asked = await ana.put(`/api/datasets/${id}/hash`, { hash_function: 'SHA-256' });
-  expect(asked).toMatchObject({ status: 200, body: { ignored: false } });
+  const response = await ana.put(`/api/datasets/${id}/hash`, { hash_function: 'SHA-256' });
+  expect(response).toMatchObject({ status: 200, body: { ignored: false } });
   const value = sum('sha256', 'count me');
-  const task = `/api/tasks/${asked.body.id}`;
+  const task = `/api/tasks/${response.body.id}`;
   expect((await ana.get(`${task}/state`)).body).toBe('SUCCESS');
   expect((await ana.get(`${task}/result`)).body).toEqual({ state: 'SUCCESS', result: value });
   const hash = { hash_function: 'SHA-256', hash_value: value, extra_files_path: null };

@@ -4,18 +4,18 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { RequestEffectTracker } from '../../../../node/api/http/effects.js';
 
-/** The request's work is one change, which it makes at `change`. */
+/** Starts tracking a fake request that has one effect, which happens when the returned `change` is called. */
 function begin(effects: RequestEffectTracker, method: string) {
   const request = { method, headers: {} } as FastifyRequest;
   const raw = new EventEmitter();
-  let goOn = () => {};
+  let resume = () => {};
   let changed = Promise.resolve();
   effects.follow(request, { raw } as FastifyReply, () => {
-    changed = new Promise<void>((resolve) => (goOn = resolve)).then(() => effects.note());
+    changed = new Promise<void>((resolve) => (resume = resolve)).then(() => effects.note());
   });
   return {
     change: () => {
-      goOn();
+      resume();
       return changed;
     },
     end: () => raw.emit('close'),
@@ -26,7 +26,7 @@ function begin(effects: RequestEffectTracker, method: string) {
 describe('the effects of a request', () => {
   afterEach(() => vi.restoreAllMocks());
 
-  it('are told from those of others, whichever ends first, and cost nothing when the last has ended', async () => {
+  it('are tracked separately for concurrent requests, and tracking stops when the last one finishes', async () => {
     const disable = vi.spyOn(AsyncLocalStorage.prototype, 'disable');
     const effects = new RequestEffectTracker();
     for (let round = 0; round < 2; round++) {
@@ -41,7 +41,7 @@ describe('the effects of a request', () => {
     }
   });
 
-  it('are not followed where nobody asks, and then it is never said that there were none', () => {
+  it('are not tracked when unneeded, and an untracked request is never reported as having none', () => {
     const run = vi.spyOn(AsyncLocalStorage.prototype, 'run');
     const requests = [begin(new RequestEffectTracker(), 'GET'), begin(new RequestEffectTracker(() => false), 'POST')];
     expect(requests.map(({ hasNone }) => hasNone())).toEqual([false, false]);

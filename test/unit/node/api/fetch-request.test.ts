@@ -7,7 +7,7 @@ import { isDomainError } from '../../../../protocol/runtime/errors.js';
 const hdas = { destination: { type: 'hdas' } };
 const none = () => false;
 
-it('files are counted over all targets, as the form numbers them', () => {
+it('numbers files across all targets, as the form does', () => {
   const items = planFetchItems({
     targets: JSON.stringify([
       { ...hdas, elements: [{ src: 'files', name: 'a' }, { src: 'pasted', paste_content: 'x' }, { src: 'files' }] },
@@ -21,7 +21,7 @@ it('files are counted over all targets, as the form numbers them', () => {
   expect(items[3]).toMatchObject({ extension: 'bed', genomeBuild: 'hg19' });
 });
 
-it('a wish for one element wins over that for its target, and that over the request', () => {
+it('element options override target options, which override request options', () => {
   const pasted = { src: 'pasted', paste_content: 'x' };
   const [one, two, three] = planFetchItems({
     auto_decompress: true,
@@ -33,7 +33,7 @@ it('a wish for one element wins over that for its target, and that over the requ
   expect([one, two, three].map((item) => item?.autoDecompress)).toEqual([true, false, true]);
 });
 
-it('the flat inputs of upload1 name several items, each with its own type', () => {
+it('the flat inputs of upload1 can describe several items, each with its own datatype', () => {
   const items = planLegacyUpload(
     {
       file_type: 'txt',
@@ -53,10 +53,10 @@ it('the flat inputs of upload1 name several items, each with its own type', () =
     { name: 'third', extension: 'bed', source: { kind: 'upload', index: 2 } },
   ]);
   expect(() => planLegacyUpload({ 'files_0|ftp_files': 'x' }, none)).toThrow('FTP');
-  expect(() => planLegacyUpload({}, none)).toThrow('neither a file nor a text');
+  expect(() => planLegacyUpload({}, none)).toThrow('neither a file nor pasted text');
 });
 
-it('null leaves line ends as they are, and files of upload1 are unpacked unless that is not wanted', () => {
+it('a null to_posix_lines preserves line endings, and upload1 decompresses files by default', () => {
   const one = (inputs: object) => planLegacyUpload({ file_type: 'txt', ...inputs }, (index) => index === 0)[0];
   expect(one({})).toMatchObject({ toPosixLines: true, autoDecompress: true });
   expect(one({ 'files_0|to_posix_lines': null, 'files_0|auto_decompress': 'No' })).toMatchObject({
@@ -71,7 +71,7 @@ it('null leaves line ends as they are, and files of upload1 are unpacked unless 
   expect(fetched).toMatchObject([{ toPosixLines: false, info: 'from plate 7' }, { toPosixLines: true }]);
 });
 
-it('extra files go with their dataset, in folders as they are nested', () => {
+it('attaches extra files to their dataset, with nested elements as folders', () => {
   const text = (name: string) => ({ src: 'pasted', paste_content: name, name });
   const element = {
     src: 'files',
@@ -91,7 +91,7 @@ it('extra files go with their dataset, in folders as they are nested', () => {
   }
 });
 
-it('a URL is one where Galaxy takes it for one: as a source, and in the form each line', () => {
+it('recognises URLs where Galaxy does: in a url source, and line by line in the upload1 form', () => {
   const form = (text: string) => planLegacyUpload({ 'files_0|url_paste': text }, none).map(({ source }) => source);
   expect(form('\n HTTPS://a.example/b\r\nno url\nhttp://c.example/d')).toEqual([
     { kind: 'url', url: 'https://a.example/b' },
@@ -119,7 +119,7 @@ it('a URL is one where Galaxy takes it for one: as a source, and in the form eac
   }
 });
 
-it('elements of a collection stand in the lists that they are nested in, in a history by themselves', () => {
+it('preserves the nesting of elements for a collection, and flattens them for a history', () => {
   const pasted = { src: 'pasted', paste_content: 'x' };
   const elements = [
     { name: 'one', to_posix_lines: true, elements: [{ ...pasted, name: 'forward' }, { src: 'files' }] },
@@ -141,7 +141,7 @@ it('elements of a collection stand in the lists that they are nested in, in a hi
   );
 });
 
-it('an archive is a place for what is in it: a target’s own for all, an element’s under its name', () => {
+it('expands a target’s archive at the top level, and an element’s archive under the element’s name', () => {
   const zip = { src: 'url', url: 'https://a.example/x.zip' };
   const hdca = { destination: { type: 'hdca' }, collection_type: 'list' };
   const { items } = plan({
@@ -156,18 +156,18 @@ it('an archive is a place for what is in it: a target’s own for all, an elemen
     { archive: { kind: 'bag' }, place: { collection: 'collection1', isNamed: true } },
     { archive: { kind: 'archive', dropsRoot: false }, place: { around: [], isNamed: false } },
   ]);
-  for (const refused of [
+  for (const rejected of [
     { ...hdca, collection_type: undefined, elements: [] },
     { ...hdca, collection_type: 'tree', elements: [] },
     { ...hdca, ...zip, elements_from: 'directory' },
     { ...hdca },
     { destination: { type: 'library' }, elements: [] },
   ]) {
-    expect(() => plan({ targets: [refused] })).toThrow();
+    expect(() => plan({ targets: [rejected] })).toThrow();
   }
 });
 
-it('a composite dataset is a page with its files beside it, under the names that tools expect', () => {
+it('a composite dataset is an HTML page plus extra files with the names that tools expect', () => {
   const part = (name: string | null) => ({ src: 'pasted', paste_content: 'x', name });
   const composite = (ext: string, parts: object[], more: object = {}) =>
     planFetchItems({
@@ -189,14 +189,14 @@ it('a composite dataset is a page with its files beside it, under the names that
       'imzml',
       [1, 2, 3].map(() => part(null)),
     ),
-  ).toThrow('3 were named');
-  expect(() => composite('txt', [part(null)])).toThrow('not made of several files');
+  ).toThrow('3 were given');
+  expect(() => composite('txt', [part(null)])).toThrow('not a composite datatype');
   expect(() => composite('lped', [part(null), part(null)], { metadata: { base_name: '../x' } })).toThrow(
     'name of a file',
   );
 });
 
-it('whatever a client sends is taken or refused in words, never a crash', () => {
+it('arbitrary JSON is either accepted or rejected with a domain error', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.jsonValue(), (targets, inputs) => {
       for (const attempt of [

@@ -1,17 +1,17 @@
-/** On a disk that takes no more bytes a user reads everything that she could read before. */
+/** Tests that users can still read all their data when the disk is full. */
 import { afterEach, expect, it } from 'vitest';
 import { storeErrors } from '../../../../protocol/runtime/store/store.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
 
-it('every look that the client takes is answered as before, and a change is refused as one that can be repeated', async () => {
+it('reads still work on a full disk, and a change fails with 507 and can be retried later', async () => {
   const { core, user } = await openTestApi();
   const ana = await user('ana');
   const history = (await ana.post('/api/histories', { name: 'mine' })).body.id;
   const pasted = await ana.paste(history, 'one\ttwo\n');
   const dataset = pasted.body.outputs[0].id;
-  const looks = [
+  const paths = [
     '/api/histories',
     `/api/histories/${history}`,
     `/api/histories/${history}/contents?v=dev`,
@@ -29,9 +29,9 @@ it('every look that the client takes is answered as before, and a change is refu
     '/history/get_current_history?key=',
   ];
   const statuses = async () => {
-    const answers: [string, number][] = [];
-    for (const look of looks) answers.push([look, (await ana.get(look)).status]);
-    return answers;
+    const responses: [string, number][] = [];
+    for (const path of paths) responses.push([path, (await ana.get(path)).status]);
+    return responses;
   };
   const before = await statuses();
   expect(before.filter(([, status]) => status === 200).length).toBeGreaterThanOrEqual(10);

@@ -8,8 +8,8 @@ async function withRuns() {
   const ana = await api.user('ana');
   const history = (await ana.post('/api/histories', { name: 'data' })).body.id;
   const run = async (id: string) => {
-    const asked = { history_id: history, tool_id: 'cat1', inputs: { input1: { src: 'hda', id } } };
-    return (await ana.post('/api/tools', asked)).body;
+    const request = { history_id: history, tool_id: 'cat1', inputs: { input1: { src: 'hda', id } } };
+    return (await ana.post('/api/tools', request)).body;
   };
   const first = (await ana.paste(history, 'text')).body.outputs[0].id;
   const second = await run(first);
@@ -28,7 +28,7 @@ interface Graph {
 
 const ids = ({ nodes }: Graph) => nodes.map(({ id }) => id).sort();
 
-it('a history is shown as runs of tools between what they read and made', async () => {
+it('the graph connects tool runs to their inputs and outputs', async () => {
   const { graph, first, second, third } = await withRuns();
   const [middle, last] = [second.outputs[0].id, third.outputs[0].id];
   const [runs, hda] = [[second.jobs[0].id, third.jobs[0].id], (id: string) => ({ src: 'hda', id })];
@@ -48,7 +48,7 @@ it('a history is shown as runs of tools between what they read and made', async 
   );
   expect(whole.truncated).toEqual({ item_count_capped: false, scope_type: 'recent', seed_in_scope: null });
 
-  // What the newest was made of comes along.
+  // The newest dataset's tool run and input are included despite the limit.
   const newest = await graph('limit=1');
   expect(ids(newest)).toEqual([middle, last, runs[1]].sort());
   expect(newest.truncated).toMatchObject({ item_count_capped: true });
@@ -61,20 +61,20 @@ it('a history is shown as runs of tools between what they read and made', async 
   });
 });
 
-it('the list stands for its elements when a run read them all', async () => {
+it('shows a collection instead of its elements when a run used all of them', async () => {
   const { ana, history, graph, first, second, run } = await withRuns();
   const element_identifiers = [{ name: 'one', src: 'hda', id: first }];
   const body = { collection_type: 'list', name: 'all', history_id: history, element_identifiers };
   const list = (await ana.post('/api/dataset_collections', body)).body.id;
-  const made = await run(first);
-  const { edges } = await graph(`seed_src=tool_request&seed_id=${made.jobs[0].id}&direction=backward&depth=1`);
+  const created = await run(first);
+  const { edges } = await graph(`seed_src=tool_request&seed_id=${created.jobs[0].id}&direction=backward&depth=1`);
   expect(edges).toMatchObject([{ source: { src: 'hdca', id: list }, type: 'collection_input' }]);
   await ana.delete(`/api/datasets/${second.outputs[0].id}`);
   expect(ids(await graph())).not.toContain(second.outputs[0].id);
   expect(ids(await graph('include_deleted=true'))).toContain(second.outputs[0].id);
 });
 
-it('a graph is for who may read the history', async () => {
+it('requires read access to the history and valid parameters', async () => {
   const { ana, user, history, first } = await withRuns();
   const bob = await user('bob');
   const url = `/api/histories/${history}/graph`;

@@ -4,7 +4,7 @@ import { closeTestApis, fakeTool, fakeToolbox, openTestApi } from '../../../fixt
 
 afterEach(closeTestApis);
 
-async function world() {
+async function setUp() {
   const cited = fakeTool('cat1', { citations: [{ type: 'bibtex', content: '@misc{cat}' }] });
   const api = await openTestApi({}, createDatatypes(), fakeToolbox([cited]));
   const ana = await api.user('ana');
@@ -13,8 +13,8 @@ async function world() {
   return { ...api, ana, history, id };
 }
 
-it('a history says what to cite, once, and how its jobs stand', async () => {
-  const { ana, user, history, id } = await world();
+it('returns a history’s citations without duplicates, and its job state summary', async () => {
+  const { ana, user, history, id } = await setUp();
   const run = () =>
     ana.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs: { input1: { src: 'hda', id } } });
   const [first] = [(await run()).body.jobs[0], await run()];
@@ -29,8 +29,8 @@ it('a history says what to cite, once, and how its jobs stand', async () => {
   expect((await (await user('bob')).get(`/api/histories/${history}/citations`)).status).toBe(403);
 });
 
-it('one request hides or deletes several items, and says which changed', async () => {
-  const { ana, user, history, id } = await world();
+it('hides or deletes several items in one request and returns those that changed', async () => {
+  const { ana, user, history, id } = await setUp();
   const url = `/api/histories/${history}/contents`;
   const items = [id, '00000000000000ff'].map((one) => ({ id: one, history_content_type: 'dataset' }));
   const changed = await ana.put(url, { items, visible: false, deleted: true });
@@ -38,8 +38,8 @@ it('one request hides or deletes several items, and says which changed', async (
   expect((await (await user('bob')).put(url, { items, deleted: false })).status).toBe(403);
 });
 
-it('the page behind "Copy Datasets" copies into chosen and new histories; names on it are text', async () => {
-  const { ana, user, history, id } = await world();
+it('the "Copy Datasets" page copies to selected or new histories, and escapes dataset names', async () => {
+  const { ana, user, history, id } = await setUp();
   await ana.put(`/api/histories/${history}/contents/${id}`, { name: '<img src=x>' });
   const page = await ana.get('/dataset/copy_datasets');
   expect(page.headers['content-type']).toMatch(/html/);
@@ -51,12 +51,14 @@ it('the page behind "Copy Datasets" copies into chosen and new histories; names 
     });
   const wanted = { source_history: history, source_content_ids: `dataset|${id}`, new_history_name: 'two' };
   expect((await send(ana, wanted)).text).toContain('Copied into: two.');
-  const [made] = (await ana.get('/api/histories?q=name&qv=two')).body;
-  expect((await ana.get(`/api/histories/${made?.id}/contents`)).body).toMatchObject([{ name: '<img src=x>' }]);
-  expect((await send(ana, { source_history: history, new_history_name: 'three' })).text).toContain('Choose what');
+  const [created] = (await ana.get('/api/histories?q=name&qv=two')).body;
+  expect((await ana.get(`/api/histories/${created?.id}/contents`)).body).toMatchObject([{ name: '<img src=x>' }]);
+  expect((await send(ana, { source_history: history, new_history_name: 'three' })).text).toContain(
+    'Select the datasets or collections to copy',
+  );
   const bob = await user('bob');
   expect((await send(bob, wanted)).status).toBe(404);
   const own = (await bob.post('/api/histories', { name: 'his' })).body.id;
-  expect((await send(bob, { ...wanted, source_history: own })).text).toContain('0 were copied');
+  expect((await send(bob, { ...wanted, source_history: own })).text).toContain('Copying stopped after 0 items');
   expect((await bob.get('/api/histories')).body).toHaveLength(1);
 });

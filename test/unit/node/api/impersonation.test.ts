@@ -1,4 +1,7 @@
-/** An administrator acts as a user: only where it is allowed, visibly, in the user's log, and no longer than she may. */
+/**
+ * Tests user impersonation: it must be enabled, is shown in a banner, is recorded in the user's account log and ends
+ * with the administrator's session or rights.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { Browser } from '../../../support/browser.js';
@@ -14,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(closeTestApis);
 
-/** A browser that is signed in. */
+/** Creates a simulated browser that is signed in to the account. */
 function browser(account: string, { server, core } = api) {
   const own = new Browser((sent) => server.app.inject(sent));
   own.cookies.set('galaxysession', core.accounts.sessions.issue(account).token);
@@ -24,7 +27,7 @@ function browser(account: string, { server, core } = api) {
 }
 const impersonate = (user: TestUser) => `/admin/impersonate?id=${user.account}`;
 
-it('begins and ends with a page, is shown all the while, and is in the log of the user', async () => {
+it('impersonation starts and stops by page request, shows a banner and is recorded in the user’s account log', async () => {
   const { load, who } = browser(admin.account);
   expect((await load(impersonate(ben))).headers.location).toBe('/');
   expect(await who()).toBe('ben');
@@ -38,7 +41,7 @@ it('begins and ends with a page, is shown all the while, and is in the log of th
   expect(noted).toMatchObject({ by: admin.account, byEmail: 'ada@example.org', endedAt: expect.any(Number) });
 });
 
-it("ends with the administrator's own sign-in, and with her rights", async () => {
+it('impersonation ends when the administrator signs out or loses admin rights', async () => {
   const signedOut = browser(admin.account);
   await signedOut.load(impersonate(ben));
   await api.core.accounts.signOutEverywhere(admin.account);
@@ -52,7 +55,7 @@ it("ends with the administrator's own sign-in, and with her rights", async () =>
   expect(await resigned.who()).toBe(null);
 });
 
-it('is refused to users, to pages of other sites, and where the option is off', async () => {
+it('impersonation is denied to ordinary users, to cross-site requests and when it is disabled', async () => {
   expect((await browser(ben.account).load(impersonate(admin))).statusCode).toBe(403);
   const eve = await api.user('eve', { admin: true });
   const lured = browser(eve.account);

@@ -6,10 +6,10 @@ import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../.
 import { step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
 import { textsInZip } from '../../../support/zip.js';
 
-interface Thing {
+interface CrateEntity {
   '@id': string;
   '@type': string | string[];
-  [word: string]: unknown;
+  [property: string]: unknown;
 }
 
 let api: TestApi;
@@ -17,7 +17,7 @@ let anna: TestUser;
 let invocation: string;
 
 const tool = { id: 'cat1', version: '1.0.0' };
-const within: WorkflowDefinition = {
+const innerWorkflow: WorkflowDefinition = {
   ...workflow(
     step('data_input', { label: 'text' }),
     toolStep('cat1', { input1: [0, 'output'] }, { tool, outputs: [{ output: 'out_file1', label: 'inner', uuid: '' }] }),
@@ -30,7 +30,7 @@ const definition: WorkflowDefinition = {
     step('parameter_input', { label: 'how often', state: { parameter_type: 'integer', optional: true, default: 3 } }),
     step('subworkflow', {
       label: 'all of it',
-      subworkflow: within,
+      subworkflow: innerWorkflow,
       connections: [{ input: 'text', inner: 0, from: { step: 0, output: 'output' } }],
     }),
     toolStep('cat1', { input1: [2, 'inner'] }, { tool, outputs: [{ output: 'out_file1', label: 'twice', uuid: '' }] }),
@@ -51,22 +51,22 @@ beforeAll(async () => {
   anna = await api.user('anna');
   const history = (await anna.post('/api/histories', { name: 'where it runs' })).body.id;
   const dataset = (await anna.paste(history, 'a\n')).body.outputs[0].id;
-  const kept = await anna.post('/api/workflows', { workflow: serializeGaWorkflow(definition) });
+  const saved = await anna.post('/api/workflows', { workflow: serializeGaWorkflow(definition) });
   const sent = { history_id: history, inputs: { 'some lines': { src: 'hda', id: dataset } }, inputs_by: 'name' };
-  const { body } = await anna.post(`/api/workflows/${kept.body.id}/invocations`, sent);
+  const { body } = await anna.post(`/api/workflows/${saved.body.id}/invocations`, sent);
   invocation = body.id;
   const jobs = async () => {
     const view = await api.core.log.view(anna.account);
     return [...view.list('job')].filter(({ tool, outcome }) => tool === 'cat1' && !outcome);
   };
   await new Promise<void>((resolve) => {
-    const look = async () => {
+    const check = async () => {
       if ((await jobs()).length < 2) return;
       stop();
       resolve();
     };
-    const stop = api.core.log.onApplied(() => void look());
-    void look();
+    const stop = api.core.log.onApplied(() => void check());
+    void check();
   });
   for (const { id } of await jobs()) await api.jobs.finish(anna.account, id, { out_file1: `made by ${id}\n` });
 });
@@ -75,21 +75,21 @@ afterAll(closeTestApis);
 
 async function download(format: string, more = {}) {
   const body = { model_store_format: format, include_hidden: true, ...more };
-  const asked = await anna.post(`/api/invocations/${invocation}/prepare_store_download`, body);
-  const { storage_request_id: id } = asked.body;
+  const prepared = await anna.post(`/api/invocations/${invocation}/prepare_store_download`, body);
+  const { storage_request_id: id } = prepared.body;
   const url = `/api/short_term_storage/${id}`;
   expect((await anna.get(`${url}/ready`)).text).toBe('true');
-  const answer = await api.server.app.inject({ method: 'GET', url, headers: { 'x-api-key': anna.key } });
-  return { url, status: answer.statusCode, headers: answer.headers, bytes: answer.rawPayload };
+  const response = await api.server.app.inject({ method: 'GET', url, headers: { 'x-api-key': anna.key } });
+  return { url, status: response.statusCode, headers: response.headers, bytes: response.rawPayload };
 }
 
-function graphOf(texts: Record<string, string>): Map<string, Thing> {
-  const { '@graph': graph } = JSON.parse(texts['ro-crate-metadata.json'] ?? '') as { '@graph': Thing[] };
-  expect(new Set(graph.map((thing) => thing['@id'])).size).toBe(graph.length);
-  return new Map(graph.map((thing) => [thing['@id'], thing]));
+function graphOf(texts: Record<string, string>): Map<string, CrateEntity> {
+  const { '@graph': graph } = JSON.parse(texts['ro-crate-metadata.json'] ?? '') as { '@graph': CrateEntity[] };
+  expect(new Set(graph.map((entity) => entity['@id'])).size).toBe(graph.length);
+  return new Map(graph.map((entity) => [entity['@id'], entity]));
 }
 
-/** What things point to. */
+/** Returns the ids of all JSON-LD references in a value. */
 function references(value: unknown): string[] {
   if (typeof value !== 'object' || value === null) return [];
   if (Array.isArray(value)) return value.flatMap(references);
@@ -97,10 +97,10 @@ function references(value: unknown): string[] {
   return Object.values(value).flatMap(references);
 }
 
-it('an invocation is a crate that tells of its workflow, its run, each job and each file', async () => {
+it('exports an invocation as an RO-Crate that describes the workflow, the run, each job and each file', async () => {
   const texts = await textsInZip((await download('rocrate.zip')).bytes);
   const graph = graphOf(texts);
-  const root = graph.get('./') as Thing;
+  const root = graph.get('./') as CrateEntity;
   const parts = references(root.hasPart);
   expect(parts.map(decodeURIComponent).sort()).toEqual(
     Object.keys(texts)
@@ -111,12 +111,12 @@ it('an invocation is a crate that tells of its workflow, its run, each job and e
     const text = texts[decodeURIComponent(id)] ?? '';
     expect(graph.get(id)?.contentSize, id).toBe(String(Buffer.byteLength(text)));
   }
-  // Everything that is pointed to is said, but for specifications on the web.
-  const open = [...graph.values()].flatMap(references).filter((id) => !graph.has(id));
-  expect(open.filter((id) => !id.startsWith('https://'))).toEqual([]);
+  // Every referenced entity is defined in the crate, except for specifications on the web.
+  const unresolved = [...graph.values()].flatMap(references).filter((id) => !graph.has(id));
+  expect(unresolved.filter((id) => !id.startsWith('https://'))).toEqual([]);
 
   expect(root).toMatchObject({ license: { '@id': 'https://spdx.org/licenses/MIT' } });
-  const main = graph.get(references(root.mainEntity)[0] ?? '') as Thing;
+  const main = graph.get(references(root.mainEntity)[0] ?? '') as CrateEntity;
   expect(main).toMatchObject({
     '@type': expect.arrayContaining(['File', 'ComputationalWorkflow']),
     name: definition.name,
@@ -125,43 +125,45 @@ it('an invocation is a crate that tells of its workflow, its run, each job and e
   const file = JSON.parse(texts[decodeURIComponent(main['@id'])] ?? '');
   expect(parseGaWorkflow(file)).toMatchObject({ name: definition.name, steps: [{}, {}, { subworkflow: {} }, {}] });
 
-  const actions = [...graph.values()].filter((thing) => thing['@type'] === 'CreateAction');
-  const run = actions.find((thing) => references(thing.instrument)[0] === main['@id']) as Thing;
-  const named = (word: string) => references(run[word]).map((id) => graph.get(id)?.name);
+  const actions = [...graph.values()].filter((entity) => entity['@type'] === 'CreateAction');
+  const run = actions.find((entity) => references(entity.instrument)[0] === main['@id']) as CrateEntity;
+  const named = (property: string) => references(run[property]).map((id) => graph.get(id)?.name);
   expect(run).toMatchObject({ actionStatus: 'http://schema.org/CompletedActionStatus', endTime: expect.any(String) });
   expect(named('object')).toEqual([expect.any(String), 'how often']);
-  const [made] = references(run.result);
-  expect(graph.get(made ?? '')).toMatchObject({ '@type': 'File', encodingFormat: 'text/plain' });
-  expect(texts[decodeURIComponent(made ?? '')]).toMatch(/^made by /);
-  // The run, that of the workflow within, and two jobs.
+  const [created] = references(run.result);
+  expect(graph.get(created ?? '')).toMatchObject({ '@type': 'File', encodingFormat: 'text/plain' });
+  expect(texts[decodeURIComponent(created ?? '')]).toMatch(/^made by /);
+  // There is one action for the run, one for the subworkflow run and one for each of the two jobs.
   expect(actions).toHaveLength(4);
 });
 
-it('without its files it still names what was read and made', async () => {
+it('an RO-Crate without files still lists the run’s datasets', async () => {
   const texts = await textsInZip((await download('rocrate.zip', { include_files: false })).bytes);
   expect(Object.keys(texts).filter((path) => path.startsWith('datasets/'))).toEqual([]);
-  const run = [...graphOf(texts).values()].find((thing) => thing.name === `Run of ${definition.name}` && thing.object);
+  const run = [...graphOf(texts).values()].find(
+    (entity) => entity.name === `Run of ${definition.name}` && entity.object,
+  );
   expect(references(run?.result)).toEqual([expect.stringMatching(/^#dataset-/)]);
 });
 
-it('its other archive is one of a history, and becomes one at another user', async () => {
+it('the tgz export is a history archive that another user can import', async () => {
   const archive = await download('tgz');
   const bert = await api.user('bert');
   const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tgz"\r\n\r\n';
   const body = Buffer.concat([Buffer.from(head), archive.bytes, Buffer.from('\r\n--x--\r\n')]);
   await bert.request('POST', '/api/histories', body, { 'content-type': 'multipart/form-data; boundary=x' });
-  const [made] = (await bert.get('/api/histories')).body;
-  const items = (await bert.get(`/api/histories/${made?.id}/contents`)).body;
+  const [created] = (await bert.get('/api/histories')).body;
+  const items = (await bert.get(`/api/histories/${created?.id}/contents`)).body;
   expect(items.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok']);
 });
 
-it('it is told as a BioCompute Object', async () => {
+it('exports an invocation as a BioCompute Object', async () => {
   const { bytes, headers } = await download('bco.json');
   expect(headers['content-disposition']).toContain('.bco.json');
   expect(JSON.parse(bytes.toString())).toMatchObject({ provenance_domain: { name: definition.name } });
 });
 
-it('nobody else gets it, and other formats are refused', async () => {
+it('denies the export to other users, and rejects unsupported formats', async () => {
   const { url } = await download('tgz');
   const carl = await api.user('carl');
   expect((await carl.get(url)).status).toBe(404);
@@ -171,30 +173,33 @@ it('nobody else gets it, and other formats are refused', async () => {
   expect((await anna.post(path, { model_store_format: 'bag.zip' })).status).toBe(400);
 });
 
-it('a report about it goes to who looks after the node, and only its owner makes one', async () => {
+it('sends an invocation error report to mail.reportsTo, and only for the owner', async () => {
   const path = `/api/invocations/${invocation}/error`;
   const sent = await anna.post(path, { invocation_id: invocation, message: 'It looks wrong.' });
   expect(sent, sent.text).toMatchObject({ status: 204 });
-  const letter = api.letters.at(-1);
-  expect(letter).toMatchObject({ to: 'help@institute.example', subject: expect.stringContaining(definition.name) });
-  expect(letter?.text).toContain('It looks wrong.');
+  const email = api.letters.at(-1);
+  expect(email).toMatchObject({ to: 'help@institute.example', subject: expect.stringContaining(definition.name) });
+  expect(email?.text).toContain('It looks wrong.');
   const dora = await api.user('dora');
   expect((await dora.post(path, { message: 'x' })).status).toBe(404);
 });
 
-it('imported it is an invocation again, with its workflow, jobs and outputs, and is not run again', async () => {
+it('imports an invocation with its workflow, jobs and outputs without rerunning it', async () => {
   const { bytes } = await download('tgz');
   const emil = await api.user('emil');
   const history = (await emil.post('/api/histories', { name: 'where it comes to' })).body.id;
   const store = { store_content_uri: `base64://${bytes.toString('base64')}`, history_id: history };
-  const made = await emil.post('/api/invocations/from_store', { ...store, step_details: true });
-  expect(made, made.text).toMatchObject({ status: 200, body: [{ state: 'scheduled', history_id: history }] });
-  const { id } = made.body[0];
-  type Shown = { steps: { outputs: object; jobs: { state: string }[] }[]; outputs: { [name: string]: { id: string } } };
+  const created = await emil.post('/api/invocations/from_store', { ...store, step_details: true });
+  expect(created, created.text).toMatchObject({ status: 200, body: [{ state: 'scheduled', history_id: history }] });
+  const { id } = created.body[0];
+  type InvocationDetails = {
+    steps: { outputs: object; jobs: { state: string }[] }[];
+    outputs: { [name: string]: { id: string } };
+  };
   const show = async (user: TestUser, which: string) =>
-    (await user.get(`/api/invocations/${which}?step_details=true`)).body as unknown as Shown;
+    (await user.get(`/api/invocations/${which}?step_details=true`)).body as unknown as InvocationDetails;
   const [theirs, own] = [await show(emil, id), await show(anna, invocation)];
-  const shape = ({ steps, outputs }: Shown) => ({
+  const shape = ({ steps, outputs }: InvocationDetails) => ({
     outputs: Object.keys(outputs),
     steps: steps.map((one) => [Object.keys(one.outputs), one.jobs.map(({ state }) => state)]),
   });
@@ -204,7 +209,7 @@ it('imported it is an invocation again, with its workflow, jobs and outputs, and
   expect(states).toMatchObject({ states: { ok: 2 } });
   const workflows = async () => (await emil.get('/api/workflows')).body;
   expect(await workflows()).toMatchObject([{ name: definition.name }]);
-  // A second time it finds its workflow.
+  // A second import reuses the workflow from the first.
   expect((await emil.post('/api/invocations/from_store', store)).status).toBe(200);
   expect(await workflows()).toHaveLength(1);
 
@@ -213,7 +218,7 @@ it('imported it is an invocation again, with its workflow, jobs and outputs, and
   expect(without).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('invocation') } });
 });
 
-it('an invocation is exported in slices', async () => {
+it('yields to the event loop while exporting an invocation', async () => {
   const run = vi.spyOn(EventLoopYielder.prototype, 'run');
   onTestFinished(() => run.mockRestore());
   await download('tgz');

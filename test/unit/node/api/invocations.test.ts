@@ -41,7 +41,7 @@ beforeAll(async () => {
 
 afterAll(closeTestApis);
 
-async function keep(user: TestUser, definition: WorkflowDefinition): Promise<string> {
+async function saveWorkflow(user: TestUser, definition: WorkflowDefinition): Promise<string> {
   const id = api.core.ids.next();
   const version = { id: api.core.ids.next(), workflow: id, createdAt: 1 };
   await api.core.log.append(user.account, () => [
@@ -51,26 +51,26 @@ async function keep(user: TestUser, definition: WorkflowDefinition): Promise<str
   return id;
 }
 
-async function until(id: string, state: string): Promise<void> {
+async function waitForState(id: string, state: string): Promise<void> {
   await new Promise<void>((resolve) => {
-    const look = async () => {
+    const check = async () => {
       if ((await anna.get(`/api/invocations/${id}`)).body.state !== state) return;
       stop();
       resolve();
     };
-    const stop = api.core.log.onApplied(() => void look());
-    void look();
+    const stop = api.core.log.onApplied(() => void check());
+    void check();
   });
 }
 
 const src = 'hda';
 
 it('runs a workflow, and shows its steps, jobs, inputs and outputs', async () => {
-  const id = await keep(anna, chain);
+  const id = await saveWorkflow(anna, chain);
   const sent = { history_id: history, inputs: { lines: { src, id: dataset } }, inputs_by: 'name' };
   const { body, status } = await anna.post(`/api/workflows/${id}/invocations`, sent);
   expect([status, body]).toMatchObject([200, { state: 'new', workflow_id: id, history_id: history }]);
-  await until(body.id, 'scheduled');
+  await waitForState(body.id, 'scheduled');
   const shown = (await anna.get(`/api/invocations/${body.id}?step_details=true`)).body;
   expect(shown).toMatchObject({
     inputs: { 0: { id: dataset, src, label: 'lines' } },
@@ -106,7 +106,7 @@ it('runs a workflow, and shows its steps, jobs, inputs and outputs', async () =>
   expect(report).toMatchObject({ workflows: { [id]: { name: 'test' } }, render_format: 'markdown' });
 });
 
-it('writes the report with the ids of what it names by labels, and draws the workflow', async () => {
+it('resolves labels to ids in the report, and renders the workflow image', async () => {
   const report = [
     'history_dataset_display(output="twice")',
     'job_parameters(step="second", param="input1")',
@@ -117,9 +117,9 @@ it('writes the report with the ids of what it names by labels, and draws the wor
     ...workflow(lines, { ...first, label: 'second' }, { ...last, label: '<last>' }),
     report: report.map((call) => `\`\`\`galaxy\n${call}\n\`\`\``).join('\n'),
   };
-  const id = await keep(anna, reported);
+  const id = await saveWorkflow(anna, reported);
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, { inputs: { 0: { src, id: dataset } } });
-  await until(body.id, 'scheduled');
+  await waitForState(body.id, 'scheduled');
   const shown = (await anna.get(`/api/invocations/${body.id}`)).body as unknown as {
     steps: { job_id: string }[];
     outputs: { twice: { id: string } };
@@ -136,10 +136,10 @@ it('writes the report with the ids of what it names by labels, and draws the wor
   expect((await eve.get(`/workflow/gen_image?id=${id}`)).status).toBe(403);
 });
 
-it('cancels an invocation with its jobs, and says the same when it is asked again', async () => {
-  const id = await keep(anna, chain);
+it('cancels an invocation and its jobs idempotently', async () => {
+  const id = await saveWorkflow(anna, chain);
   const { body } = await anna.post(`/api/workflows/${id}/usage`, { inputs: { 0: { src, id: dataset } } });
-  await until(body.id, 'scheduled');
+  await waitForState(body.id, 'scheduled');
   expect(body).not.toMatchObject({ history_id: history });
   expect((await anna.delete(`/api/invocations/${body.id}`)).body).toMatchObject({ state: 'cancelled' });
   const again = await anna.delete(`/api/invocations/${body.id}`);
@@ -149,31 +149,31 @@ it('cancels an invocation with its jobs, and says the same when it is asked agai
   ]);
 });
 
-it('waits at a pause for its owner', async () => {
-  const id = await keep(anna, paused);
+it('waits at a pause step until the owner continues', async () => {
+  const id = await saveWorkflow(anna, paused);
   const sent = { history_id: history, ds_map: { 'p-0': { src, id: dataset } } };
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, sent);
-  await until(body.id, 'ready');
+  await waitForState(body.id, 'ready');
   const path = `/api/workflows/${id}/invocations/${body.id}`;
   const { steps } = (await anna.get(path)).body;
   expect(steps.map(({ action }) => action)).toEqual([null, null]);
   expect((await anna.put(`${path}/steps/${steps[1]?.id}`, { action: true })).body).toMatchObject({ action: true });
-  await until(body.id, 'scheduled');
+  await waitForState(body.id, 'scheduled');
 });
 
-it('runs another version of a tool that is named by a short id', async () => {
+it('uses another version of a tool that is referenced by a short id', async () => {
   const old = cat(0, 'output', { tool: { id: 'cat1', version: '0.9' }, uuid: 'v-1' });
-  const id = await keep(anna, workflow(step('data_input', { uuid: 'v-0' }), old));
+  const id = await saveWorkflow(anna, workflow(step('data_input', { uuid: 'v-0' }), old));
   const sent = { history_id: history, inputs: { 0: { src, id: dataset } } };
   const { body, status } = await anna.post(`/api/workflows/${id}/invocations`, sent);
   expect([status, body]).toMatchObject([200, { state: 'new' }]);
 });
 
-it('says of the run of a workflow within another which one that is', async () => {
+it('a subworkflow invocation identifies its workflow', async () => {
   const uuid = '5f1f6d0e-8d3c-4a57-9a8e-0c5a4ce3b002';
   const connection = { input: '0', inner: 0, from: { step: 0, output: 'output' } };
   const subworkflow = { ...chain, name: 'within', uuid };
-  const id = await keep(
+  const id = await saveWorkflow(
     anna,
     workflow(
       step('data_input', { uuid: 's-0' }),
@@ -182,68 +182,71 @@ it('says of the run of a workflow within another which one that is', async () =>
   );
   const sent = { history_id: history, inputs: { 0: { src, id: dataset } } };
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, sent);
-  await until(body.id, 'scheduled');
+  await waitForState(body.id, 'scheduled');
   const { steps } = (await anna.get(`/api/invocations/${body.id}`)).body;
   const inner = (await anna.get(`/api/invocations/${steps[1]?.subworkflow_invocation_id}`)).body;
   expect(inner).toMatchObject({ workflow_id: uuid });
   expect((await anna.get(`/api/workflows/${uuid}?instance=true`)).body).toMatchObject({ name: 'within' });
 });
 
-it('fetches an input that is named by its URL', async () => {
-  const id = await keep(anna, chain);
+it('fetches an input that is given as a URL', async () => {
+  const id = await saveWorkflow(anna, chain);
   const url = 'https://data.example.org/reads.txt?x=1';
   const sent = { history_id: history, inputs: { 0: { src: 'url', url, ext: 'txt' } } };
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, sent);
   expect(api.jobs.fetched.at(-1)?.items).toMatchObject([{ name: 'reads.txt', source: { kind: 'url', url } }]);
-  await until(body.id, 'scheduled');
+  await waitForState(body.id, 'scheduled');
 });
 
-it('says what is wrong with a request, and changes nothing', async () => {
-  const id = await keep(anna, chain);
+it('rejects an invalid request with the reason and changes nothing', async () => {
+  const id = await saveWorkflow(anna, chain);
   const input = { src, id: dataset };
   const before = (await anna.get('/api/histories')).body.length;
-  const wrong: [sent: object, said: string][] = [
+  const wrong: [sent: object, message: string][] = [
     [{}, 'is not optional'],
-    [{ inputs: { 0: input }, inputs_by: 'colour' }, 'no way to name inputs'],
-    [{ inputs: { 0: { src: 'hda' } } }, 'the id is missing'],
-    [{ inputs: { 0: input }, history_id: history, new_history_name: 'x' }, 'several ways'],
-    [{ inputs: { 0: input }, replacement_params: { a: 1 } }, 'must be a text'],
+    [{ inputs: { 0: input }, inputs_by: 'colour' }, 'not a valid value for inputs_by'],
+    [{ inputs: { 0: { src: 'hda' } } }, 'The dataset reference has no id'],
+    [{ inputs: { 0: input }, history_id: history, new_history_name: 'x' }, 'specified more than once'],
+    [{ inputs: { 0: input }, replacement_params: { a: 1 } }, 'must be a string'],
     [{ inputs: { 0: { batch: true, values: [input, input] } } }, 'batch'],
     [{ inputs: { 0: input }, scheduler: 'mine' }, 'unknown'],
-    [{ inputs: { 0: { src: 'hdca', id: dataset } } }, `The input lines names the dataset ${dataset} as a collection`],
+    [
+      { inputs: { 0: { src: 'hdca', id: dataset } } },
+      `The input lines refers to the dataset ${dataset} as a collection`,
+    ],
     [{ inputs: { 0: input }, on_complete: [{ export_to_file_source: { target_uri: 'gxfiles://x' } }] }, 'Export the'],
-    [{ inputs: { 0: input }, on_complete: [{ dance: {} }] }, 'names "dance", which is unknown'],
+    [{ inputs: { 0: input }, on_complete: [{ dance: {} }] }, 'contains the unknown action "dance"'],
   ];
-  for (const [sent, said] of wrong) {
+  for (const [sent, message] of wrong) {
     const { status, body } = await anna.post(`/api/workflows/${id}/invocations`, sent);
-    expect([status, body.err_msg]).toEqual([400, expect.stringContaining(said)]);
+    expect([status, body.err_msg]).toEqual([400, expect.stringContaining(message)]);
   }
-  const nobodys = { inputs: { 0: { src, id: 'f'.repeat(16) } } };
-  const { status, body } = await anna.post(`/api/workflows/${id}/invocations`, nobodys);
+  const nonexistent = { inputs: { 0: { src, id: 'f'.repeat(16) } } };
+  const { status, body } = await anna.post(`/api/workflows/${id}/invocations`, nonexistent);
   expect([status, body.err_msg]).toEqual([404, expect.stringContaining('dataset for the input lines')]);
-  const listed = await keep(anna, workflow(step('data_collection_input', { label: 'all', uuid: 'l-0' })));
+  const listed = await saveWorkflow(anna, workflow(step('data_collection_input', { label: 'all', uuid: 'l-0' })));
   const single = await anna.post(`/api/workflows/${listed}/invocations`, { inputs: { 0: input } });
-  expect(single.body.err_msg).toContain('The input all takes a collection, and was given a dataset');
-  const missing = await keep(anna, workflow(toolStep('nowhere', {}, { uuid: 'x' })));
+  expect(single.body.err_msg).toContain('The input all requires a collection, but a dataset was given');
+  const missing = await saveWorkflow(anna, workflow(toolStep('nowhere', {}, { uuid: 'x' })));
   expect((await anna.post(`/api/workflows/${missing}/invocations`, {})).body.err_msg).toContain('nowhere (version 1)');
   expect((await anna.get('/api/histories')).body.length).toBe(before);
 });
 
 it('runs once for each value of a batch', async () => {
-  const id = await keep(anna, chain);
+  const id = await saveWorkflow(anna, chain);
   const values = [dataset, dataset].map((one) => ({ src, id: one }));
   const sent = { batch: true, parameters: { 0: { input: { batch: true, values } } }, parameters_normalized: true };
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, { ...sent, history_id: history });
   expect(body).toHaveLength(2);
 });
 
-it('says what to do instead of what it does not have', async () => {
-  const id = await keep(anna, chain);
+it('suggests an alternative for unsupported exports', async () => {
+  const id = await saveWorkflow(anna, chain);
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, { inputs: { 0: { src, id: dataset } } });
   const path = `/api/invocations/${body.id}`;
   expect(await anna.get(`${path}/report.pdf`)).toMatchObject({
     status: 400,
-    body: { err_msg: expect.stringContaining('print it from the browser') },
+    body: { err_msg: expect.stringContaining('print it to PDF from your browser') },
   });
   const target = { target_uri: 'gxfiles://somewhere/run.zip' };
   for (const url of [path, `/api/histories/${history}`]) {
@@ -254,9 +257,9 @@ it('says what to do instead of what it does not have', async () => {
   }
 });
 
-it('shows nobody the invocations of others', async () => {
+it('hides invocations from other users', async () => {
   const bert = await api.user('bert');
-  const id = await keep(anna, chain);
+  const id = await saveWorkflow(anna, chain);
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, { inputs: { 0: { src, id: dataset } } });
   for (const path of [
     '',
@@ -278,7 +281,7 @@ it('shows nobody the invocations of others', async () => {
   expect((await bert.post(`/api/workflows/${id}/invocations`, {})).status).toBe(403);
 });
 
-it('lists those of everybody for an administrator, also by the master key, and those of a user that is named', async () => {
+it('lists all invocations for an administrator or the master key, optionally filtered by user', async () => {
   const root = await api.user('root', { admin: true });
   const own = (await anna.get('/api/invocations')).body.length;
   expect(own).toBeGreaterThan(0);
@@ -288,7 +291,7 @@ it('lists those of everybody for an administrator, also by the master key, and t
   expect((await root.get(`/api/invocations?user_id=${root.account}`)).body).toEqual([]);
 });
 
-it('a list looks through the versions of workflows once, however long it is', async () => {
+it('listing invocations scans the workflow versions only once', async () => {
   expect((await anna.get('/api/invocations')).body.length).toBeGreaterThan(2);
   const list = vi.spyOn(MaterialisedAccountView.prototype, 'list');
   for (const query of ['', '?view=element']) {
@@ -301,9 +304,9 @@ it('a list looks through the versions of workflows once, however long it is', as
 
 it('an administrator opens, reviews and cancels the invocations of others', async () => {
   const ada = await api.user('ada', { admin: true });
-  const id = await keep(anna, paused);
+  const id = await saveWorkflow(anna, paused);
   const { body } = await anna.post(`/api/workflows/${id}/invocations`, { inputs: { 0: { src, id: dataset } } });
-  await until(body.id, 'ready');
+  await waitForState(body.id, 'ready');
   const path = `/api/invocations/${body.id}`;
   const { steps } = (await ada.get(path)).body;
   expect(steps).toEqual((await anna.get(path)).body.steps);
@@ -316,7 +319,7 @@ it('an administrator opens, reviews and cancels the invocations of others', asyn
   expect((await ada.put(`${path}/steps/${pause}`, { action: true })).body).toMatchObject({ action: true });
   expect((await ada.delete(path)).body).toMatchObject({ state: 'cancelled' });
   expect((await anna.get(path)).body).toMatchObject({ state: 'cancelled' });
-  const nobodys = 'f'.repeat(16);
-  for (const gone of [nobodys, `steps/${nobodys}`])
+  const nonexistent = 'f'.repeat(16);
+  for (const gone of [nonexistent, `steps/${nonexistent}`])
     expect((await ada.get(`/api/invocations/${gone}`)).status).toBe(404);
 });

@@ -1,4 +1,7 @@
-/** What a web site prepared is claimed by one user and travels in her log; a public one is for everybody. */
+/**
+ * Tests landing requests, which external websites create. A private request is claimed by one user and stored in that
+ * user's account log; a public one is available to all users.
+ */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -58,7 +61,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('a run of a tool is claimed once, with the secret, and fills in the form of who claimed it', async () => {
+it('a tool landing request is claimed once with its secret, and prefills the claiming user’s form', async () => {
   const state = { seconds: 7, how: { kind: 'some', lines: '12' } };
   const left = { tool_id: 'sleeper', tool_version: '2', request_state: state, client_secret: 'ours' };
   const created = await site.post('/api/tool_landings', { ...left, origin: 'https://site.example' });
@@ -85,14 +88,14 @@ it('a run of a tool is claimed once, with the secret, and fills in the form of w
   expect((await other.get(`/api/tools/sleeper/build?landing_uuid=${uuid}`)).status).toBe(403);
 });
 
-it('a public one is for everybody, also when somebody has claimed it', async () => {
+it('a public request stays available to all users after one has claimed it', async () => {
   const { uuid } = (await site.post('/api/tool_landings', { tool_id: 'sleeper', public: true })).body;
   const path = `/api/tool_landings/${uuid}`;
   expect((await anna.post(`${path}/claim`)).body).toMatchObject({ state: 'claimed', request_state: {} });
   for (const user of [other, site]) expect((await user.get(path)).body.state).toBe('unclaimed');
 });
 
-it('what does not fit the tool is refused, by the parameter', async () => {
+it('rejects a state that is invalid for the tool, and names the parameter', async () => {
   const left = async (request_state: unknown, tool_id = 'sleeper') =>
     site.post('/api/tool_landings', { tool_id, request_state });
   for (const [state, parameter] of [
@@ -110,7 +113,7 @@ it('what does not fit the tool is refused, by the parameter', async () => {
   expect((await anna.get('/api/tool_landings/5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c')).status).toBe(404);
 });
 
-it('data is left as targets of an upload, or as files and collections', async () => {
+it('accepts data landing requests as upload targets or as files and collections', async () => {
   const targets = [{ destination: { type: 'hdas' }, elements: [{ src: 'url', url: LINK, ext: 'txt' }] }];
   const { body } = await site.post('/api/data_landings', { request_state: { targets } });
   expect(body).toMatchObject({ tool_id: '__DATA_FETCH__', request_state: { request_json: { targets } } });
@@ -122,16 +125,16 @@ it('data is left as targets of an upload, or as files and collections', async ()
     elements: [{ ...file, identifier: 'a' }],
   };
   const files = await site.post('/api/file_landings', { request_state: [file, list] });
-  const made = {
+  const created = {
     ...{ destination: { type: 'hdca' }, collection_type: 'list', name: 'Reads' },
     elements: [{ src: 'url', url: LINK, ext: 'txt', name: 'a' }],
   };
-  expect(files.body.request_state).toMatchObject({ request_json: { targets: [targets[0], made] } });
+  expect(files.body.request_state).toMatchObject({ request_json: { targets: [targets[0], created] } });
   expect((await site.post('/api/data_landings', { request_state: { targets: [{ elements: [] }] } })).status).toBe(400);
   expect((await site.post('/api/file_landings', { request_state: [{ class: 'File' }] })).status).toBe(400);
 });
 
-it('a workflow of a registry, or at an address, becomes one of her own, once', async () => {
+it('imports a workflow from a TRS registry or a URL into the user’s account only once', async () => {
   for (const [type, path] of [
     ['trs_url', '/api/ga4gh/trs/v2/tools/x/versions/1'],
     ['url', '/tutorial.ga'],
@@ -147,7 +150,7 @@ it('a workflow of a registry, or at an address, becomes one of her own, once', a
     expect(body.request_state).toEqual({ Reads: { class: 'File', url: LINK, location: LINK, ext: 'txt' } });
     expect((await anna.get(`/api/workflows/${body.workflow_id}?instance=true`)).body.name).toBe('From a tutorial');
     expect((await anna.post(`${landing}/claim`)).body.workflow_id).toBe(body.workflow_id);
-    // As the client's form sends it on.
+    // Submit the request state as the client's run form does.
     const sent = { inputs: { ...Object.values(body.request_state) }, inputs_by: 'step_index', new_history_name: 'run' };
     const [run] = [(await anna.post(`/api/workflows/${body.workflow_id}/invocations`, sent)).body].flat();
     const input = (await anna.get(`/api/datasets/${run?.inputs[0].id}`)).body;
@@ -158,7 +161,7 @@ it('a workflow of a registry, or at an address, becomes one of her own, once', a
   expect((await site.post('/api/workflow_landings', wrong)).status).toBe(400);
 });
 
-it('what nobody claims ends, and one address does not take all the room', async () => {
+it('requests expire, and one address cannot use all of the storage', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
   const log = { append: () => Promise.reject(new Error('nothing is claimed')) };
   const deps = {
@@ -172,34 +175,34 @@ it('what nobody claims ends, and one address does not take all the room', async 
   const landings = new LandingRequests(deps, { roomBytes: 16 * 1024 });
   await landings.start();
   const content = { runs: 'tool', target: 'cat1', state: {} } as const;
-  const leave = (from: string) => landings.create(content, { isPublic: false, from });
-  const question = { uuid: await leave('a'), runs: 'tool', account: '00000000000000a1', claim: {} } as const;
-  await leave('a');
-  await expect(leave('a')).rejects.toMatchObject({ code: 'landings/too-many' });
-  await leave('b');
+  const createFrom = (from: string) => landings.create(content, { isPublic: false, from });
+  const query = { uuid: await createFrom('a'), runs: 'tool', account: '00000000000000a1', claim: {} } as const;
+  await createFrom('a');
+  await expect(createFrom('a')).rejects.toMatchObject({ code: 'landings/too-many' });
+  await createFrom('b');
   const again = new LandingRequests(deps);
   await again.start();
-  expect(await again.answer(question)).toEqual(content);
-  await expect(again.answer({ ...question, account: '00000000000000b2' })).rejects.toMatchObject({
+  expect(await again.answer(query)).toEqual(content);
+  await expect(again.answer({ ...query, account: '00000000000000b2' })).rejects.toMatchObject({
     code: 'landings/claimed',
   });
   clock.advance(LANDING_LIFETIME_MS);
-  expect(await again.answer(question)).toBeUndefined();
+  expect(await again.answer(query)).toBeUndefined();
   await again.create(content, { isPublic: true, from: 'a' });
   const left: string[] = [];
   for await (const [uuid] of store.iterate('landings')) left.push(uuid);
   expect(left).toHaveLength(1);
 });
 
-it('the UUID names the node that has the request', async () => {
-  const asked: number[] = [];
-  const elsewhere = { landing: async (node: number) => void asked.push(node) };
+it('the UUID identifies the node that stores the request', async () => {
+  const queriedNodes: number[] = [];
+  const remote = { landing: async (node: number) => void queriedNodes.push(node) };
   const deps = { store: new MemoryStore(), log: { append: () => Promise.reject() }, random: systemRandom };
   const landings = new LandingRequests({
     ...deps,
     clock: new ManualClock(),
     ids: { nodeNumber: 5 },
-    elsewhere: () => elsewhere,
+    elsewhere: () => remote,
   });
   for (const node of [5, 0, 262_143]) {
     const uuid = generateLandingUuid(node, systemRandom);
@@ -207,5 +210,5 @@ it('the UUID names the node that has the request', async () => {
     const caller = { account: undefined, view: undefined };
     await expect(landings.get(caller, 'tool', uuid)).rejects.toMatchObject({ code: 'landings/not-found' });
   }
-  expect(asked).toEqual([0, 262_143]);
+  expect(queriedNodes).toEqual([0, 262_143]);
 });

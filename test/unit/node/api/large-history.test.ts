@@ -1,4 +1,4 @@
-/** What a page asks of a large history reads the records that it shows, and no others. */
+/** Tests that requests for a large history read only the records that they return. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { INDEX_RECORDS_PER_BATCH } from '../../../../node/data/histories/backlog.js';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
@@ -14,7 +14,7 @@ const datasetId = (hid: number) => hex(0x10_0000 + hid);
 const jobId = (hid: number) => hex(0x20_0000 + (hid % JOBS));
 const WITH_STATS = { accept: 'application/vnd.galaxy.history.contents.stats+json' };
 
-/** A user's history and her browser. Its jobs have failed, but for the first, which has not ended. */
+/** Creates a large history and a browser signed in as its owner. The first job is unfinished; all others failed. */
 async function largeHistory() {
   const api = await openTestApi();
   const page = api.browser();
@@ -31,7 +31,7 @@ async function largeHistory() {
   }
   const { view } = await api.core.log.append(account, () => drafts);
   const get = vi.spyOn(view, 'get');
-  /** How many datasets and jobs were asked for since the last call. */
+  /** Returns the number of distinct dataset and job records read since the last call. */
   const touched = () => {
     const ids = get.mock.calls.filter(([kind]) => kind === 'dataset' || kind === 'job').map(([, id]) => id);
     get.mockClear();
@@ -40,10 +40,10 @@ async function largeHistory() {
   return { api, ana, page, account, history, url: `/api/histories/${history}`, touched };
 }
 
-it('the first reading is cut in slices; then pages, polls and changes touch only what they show', async () => {
+it('indexes the history in batches, after which pages, polls and changes read only the records they return', async () => {
   const { api, page, account, url, touched } = await largeHistory();
   let first: { count?: unknown } | undefined;
-  const asked = page.get(`${url}?keys=count`).then(({ text }) => {
+  const pending = page.get(`${url}?keys=count`).then(({ text }) => {
     first = JSON.parse(text);
   });
   let most = 0;
@@ -51,9 +51,9 @@ it('the first reading is cut in slices; then pages, polls and changes touch only
     await yieldToEventLoop();
     most = Math.max(most, touched());
   }
-  await asked;
+  await pending;
   expect(first).toEqual({ count: ITEMS });
-  // Each dataset has a job, and the last slice has the rest behind it.
+  // Each dataset also reads its job, and the remaining work runs together with the last batch.
   expect(most).toBeLessThanOrEqual(4 * INDEX_RECORDS_PER_BATCH);
 
   const filters = 'q=deleted&qv=false&q=visible&qv=true&q=hid-lt&qv=1000';
@@ -85,7 +85,7 @@ it('the first reading is cut in slices; then pages, polls and changes touch only
   expect(touched()).toBeLessThanOrEqual(6);
 });
 
-it('every answer has the ids that it is asked for, but not the poll of a page with a large history', async () => {
+it('includes state_ids when requested, except in the web client’s poll of a large history', async () => {
   const { ana, page, url } = await largeHistory();
   await page.put(url, { name: 'Größe "1"' });
   const all = Array.from({ length: ITEMS }, (_, index) => index + 1);
@@ -96,8 +96,12 @@ it('every answer has the ids that it is asked for, but not the poll of a page wi
   };
   const ids = await idsAt(url);
   expect(ids).toMatchObject({ new: waiting, error: failed, ok: [], discarded: [] });
-  const asking = [`${url}?keys=state_ids`, `${url}?view=detailed&keys=size`, `${url}?view=summary&keys=state_ids`];
-  for (const path of [...asking, '/api/histories?view=detailed', '/history/current_history_json']) {
+  const pathsWithIds = [
+    `${url}?keys=state_ids`,
+    `${url}?view=detailed&keys=size`,
+    `${url}?view=summary&keys=state_ids`,
+  ];
+  for (const path of [...pathsWithIds, '/api/histories?view=detailed', '/history/current_history_json']) {
     expect(await idsAt(path)).toEqual(ids);
   }
   const poll = '/history/current_history_json?since=2020-01-01';
@@ -107,7 +111,7 @@ it('every answer has the ids that it is asked for, but not the poll of a page wi
   expect(await idsAt(poll, ana)).toEqual(ids);
 });
 
-it('a large collection that has just changed is listed without its elements, unless they are asked for', async () => {
+it('lists a large, recently changed collection without its elements unless they are requested', async () => {
   const { api, page, account, history, url } = await largeHistory();
   const list = (hid: number, length: number): DraftEntry => {
     const elements = Array.from({ length }, (_, at) => ({

@@ -1,4 +1,4 @@
-/** What visualisations ask of a node: which there are, their page, rows of a table, genomes of the node. */
+/** Tests the endpoints for visualisations: the plugin list, plugin pages, dataset rows, genomes and saved items. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -23,7 +23,7 @@ let ada: TestUser;
 let bob: TestUser;
 let history: string;
 let table: string;
-const names = (answer: { body: unknown }) => (answer.body as { name: string }[]).map(({ name }) => name);
+const names = (response: { body: unknown }) => (response.body as { name: string }[]).map(({ name }) => name);
 
 beforeAll(async () => {
   api = await openTestApi({}, undefined, undefined, PLUGINS);
@@ -36,7 +36,7 @@ beforeAll(async () => {
 afterAll(closeTestApis);
 
 describe('/api/plugins', () => {
-  it('lists the visualisations, and those of a dataset', async () => {
+  it('lists all plugins, or those that can display a dataset', async () => {
     expect(names(await ada.get('/api/plugins'))).toEqual(['texts', 'pages']);
     expect(names(await ada.get(`/api/plugins?dataset_id=${table}`))).toEqual(['texts']);
     expect((await bob.get(`/api/plugins?dataset_id=${table}`)).status).toBe(403);
@@ -47,7 +47,7 @@ describe('/api/plugins', () => {
     expect(names(await ada.get(`/api/plugins?dataset_id=${body.outputs[0].id}`))).toEqual([]);
   });
 
-  it('gives one, and the datasets of a history that it shows', async () => {
+  it('returns one plugin, and the datasets in a history that it can display', async () => {
     expect((await ada.get('/api/plugins/texts')).body).toMatchObject({
       name: 'texts',
       html: 'Show txt',
@@ -64,7 +64,7 @@ describe('/api/plugins', () => {
 });
 
 describe('the page of a visualisation', () => {
-  it('hands the dataset over as text, and lets no script run but those of the server', async () => {
+  it('escapes the dataset’s details and allows only the server’s own scripts', async () => {
     const page = await ada.get(`/plugins/visualizations/texts/show?dataset_id=${table}`);
     expect(page.status).toBe(200);
     expect(page.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval';/);
@@ -77,7 +77,7 @@ describe('the page of a visualisation', () => {
     });
   });
 
-  it('tells the genome browser of no sequence that its reader may not read', async () => {
+  it('does not reveal inaccessible sequences to the genome browser', async () => {
     const { user, core } = await openTestApi(
       {},
       undefined,
@@ -111,7 +111,7 @@ describe('the page of a visualisation', () => {
     expect([own.text.includes('secret'), other.text.includes('secret')]).toEqual([true, false]);
   });
 
-  it('says in words why there is nothing to see', async () => {
+  it('shows errors as an HTML page with escaped input', async () => {
     for (const [user, url, status] of [
       [bob, `/plugins/visualizations/texts/show?dataset_id=${table}`, 403],
       [ada, '/plugins/visualizations/%3Cb%3E/show', 404],
@@ -127,11 +127,11 @@ describe('the page of a visualisation', () => {
 
 describe('rows of a dataset', () => {
   const rows = async (query: string) => {
-    const answer = await ada.get(`/api/datasets/${table}?data_type=raw_data&${query}`);
-    return (answer.body as unknown as { data: unknown }).data;
+    const response = await ada.get(`/api/datasets/${table}?data_type=raw_data&${query}`);
+    return (response.body as unknown as { data: unknown }).data;
   };
 
-  it('come without comments and blank lines, from any row on, and in the types that are asked for', async () => {
+  it('omit comments and blank lines, start at any offset and have the requested types', async () => {
     expect(await rows('provider=column')).toEqual([
       ['gene', 'start', 'score'],
       ['nu1', '191', '0.5'],
@@ -142,7 +142,7 @@ describe('rows of a dataset', () => {
       ['nu1', 191, 0.5],
       ['A', 711, null],
     ]);
-    // Again from where that ended, and from before it.
+    // Continue from where the previous request ended, then go back to an earlier row.
     expect(await rows('provider=column&offset=3&limit=5')).toEqual([['', 'empty', '1']]);
     expect(await rows('provider=column&offset=2&limit=1&indeces=2,0,9')).toEqual([['NA', 'A', null]]);
     expect(await rows('provider=dict&column_names=a,b&indeces=0,1&limit=1')).toEqual([{ a: 'gene', b: 'start' }]);
@@ -150,7 +150,7 @@ describe('rows of a dataset', () => {
     expect(await rows('provider=column&offset=99')).toEqual([]);
   });
 
-  it('are refused to others, and where the question is none', async () => {
+  it('are denied to other users and for invalid queries', async () => {
     const url = `/api/datasets/${table}?data_type=raw_data`;
     expect((await bob.get(url)).status).toBe(403);
     for (const query of [
@@ -161,15 +161,15 @@ describe('rows of a dataset', () => {
       'regex_list=(a%2B)%2B',
       'provider=interval',
     ]) {
-      const answer = await ada.get(`${url}&${query}`);
-      expect([query, answer.status]).toEqual([query, 400]);
-      expect(answer.body.err_msg).toMatch(/\S/);
+      const response = await ada.get(`${url}&${query}`);
+      expect([query, response.status]).toEqual([query, 400]);
+      expect(response.body.err_msg).toMatch(/\S/);
     }
   });
 });
 
 describe('/api/tool_data', () => {
-  it('gives every user the genomes of the node, and of their files those that a line names', async () => {
+  it('lists the node’s genomes for all users, and serves only files that belong to a table entry', async () => {
     const folder = join(api.folder, 'genomes');
     await mkdir(folder);
     for (const [name, text] of [
@@ -201,7 +201,7 @@ describe('/api/tool_data', () => {
 });
 
 describe('/api/visualizations', () => {
-  it('keeps what is saved, with a revision for each other look, for its owner alone', async () => {
+  it('saves a private visualisation, with a new revision for each changed configuration', async () => {
     const config = { dataset_id: table, settings: { x_axis_label: '<b>genes</b>' }, tracks: [{ x: '1' }] };
     const { id } = (await ada.post('/api/visualizations', { type: 'texts', title: 'My genes', config })).body;
     const url = `/api/visualizations/${id}`;
@@ -223,20 +223,20 @@ describe('/api/visualizations', () => {
     expect(page.text).toContain('Our genes');
 
     expect((await bob.get('/api/visualizations')).body).toEqual([]);
-    for (const answer of [
+    for (const response of [
       await bob.get(url),
       await bob.put(url, { deleted: true }),
       await bob.get(`/plugins/visualizations/texts/saved?id=${id}`),
       await bob.get(`/visualization/edit?id=${id}`),
     ]) {
-      expect(answer.status).toBe(403);
+      expect(response.status).toBe(403);
     }
     await ada.put(url, { deleted: true });
     expect((await ada.get('/api/visualizations')).body).toEqual([]);
     expect((await ada.get('/api/visualizations?deleted=true')).body).toHaveLength(1);
   });
 
-  it('changes its attributes by the form of the client', async () => {
+  it('updates attributes through the client’s edit form', async () => {
     const { id } = (await ada.post('/api/visualizations', { type: 'texts', config: '{"dataset_id":"x"}' })).body;
     const url = `/visualization/edit?id=${id}`;
     expect((await ada.get(url)).text).toContain('"value":"Untitled Visualization"');

@@ -1,4 +1,4 @@
-/** What Galaxy's client and BioBlend see of a tool whose programs are not on this node: a list, a form, a refusal. */
+/** Tests how the API reports tools whose required programs are not installed, and the related admin endpoints. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,9 +19,9 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const LACK = 'galaxy-test-aligner 1.2 is not installed';
+const MISSING_REASON = 'galaxy-test-aligner 1.2 is not installed';
 
-it('it is listed apart, its form opens, both say why, and a run is refused in the shape of Galaxy', async () => {
+it('a tool with a missing program is listed separately with the reason, opens its form, and cannot be run', async () => {
   mkdirSync(join(folder, 'tools'));
   writeFileSync(
     join(folder, 'tools', 'it.xml'),
@@ -45,7 +45,7 @@ it('it is listed apart, its form opens, both say why, and a run is refused in th
   const { jobs, toolbox } = api;
   const submit = jobs.submit.bind(jobs);
   jobs.submit = async (account, submissions) => {
-    // As the job manager does it.
+    // Reject tools with missing programs, as the real job manager does.
     for (const { tool } of submissions) {
       const found = toolbox.tool(tool);
       if (found !== undefined) programs.refuse(found);
@@ -54,37 +54,39 @@ it('it is listed apart, its form opens, both say why, and a run is refused in th
   };
   const ana = await api.user('ana');
   const { id: history } = (await ana.post('/api/histories', { name: 'runs' })).body;
-  const description = `reads (cannot run here: ${LACK})`;
-  const apart = { id: 'not_installed', name: 'Not installed on this node' };
+  const description = `reads (cannot run on this node: ${MISSING_REASON})`;
+  const notInstalled = { id: 'not_installed', name: 'Not installed on this node' };
   expect((await ana.get('/api/tools')).body).toMatchObject([
     { id: 'a', elems: [{ id: 'runs' }] },
     { id: 'test', elems: [{ id: 'trial' }] },
-    { ...apart, elems: [{ id: 'it', description }] },
+    { ...notInstalled, elems: [{ id: 'it', description }] },
   ]);
   expect((await ana.get('/api/tool_panels/default')).body).toMatchObject({
     a: { tools: ['runs'] },
-    not_installed: { ...apart, tools: ['it'] },
+    not_installed: { ...notInstalled, tools: ['it'] },
   });
-  // A script may run the tools for tests, which the web client's panel does not show.
+  // Hidden test tools are available to scripts, but the web client's panel omits them.
   const inClient = await api.anonymous.get('/api/tools', { 'sec-fetch-site': 'same-origin' });
-  expect(inClient.body).toMatchObject([{ id: 'a' }, apart]);
+  expect(inClient.body).toMatchObject([{ id: 'a' }, notInstalled]);
   const list = (await ana.get('/api/tools?in_panel=False')).body;
-  expect(list).toMatchObject([{ id: 'it', description, panel_section_id: apart.id }, { id: 'runs' }, { id: 'trial' }]);
+  expect(list).toMatchObject([
+    { id: 'it', description, panel_section_id: notInstalled.id },
+    { id: 'runs' },
+    { id: 'trial' },
+  ]);
   const form = (await ana.get(`/api/tools/it/build?history_id=${history}`)).body;
-  const message = `This tool cannot run on this node: ${LACK}.`;
+  const message = `This tool cannot run on this node: ${MISSING_REASON}.`;
   expect(form).toMatchObject({ description, message, help: expect.stringContaining(message) });
   const run = await ana.post('/api/tools', { history_id: history, tool_id: 'it', inputs: {} });
   expect(run.status).toBe(400);
   expect(run.body).toEqual({
     err_code: 400008,
-    err_msg: expect.stringContaining(
-      'The tool it cannot run on this node: galaxy-test-aligner 1.2 is not installed here.',
-    ),
+    err_msg: expect.stringContaining('The tool it cannot run on this node: galaxy-test-aligner 1.2 is not installed.'),
   });
   expect((await ana.get(`/api/histories/${history}/contents`)).body).toEqual([]);
 });
 
-it('an administrator sees which programs the tools need, and which are not there', async () => {
+it('an administrator sees which programs tools require, and which are missing', async () => {
   const programs = new RequirementResolver(
     { clock: { monotonic: () => 0 } },
     { path: folder, environment: null, container: null },
@@ -102,18 +104,18 @@ it('an administrator sees which programs the tools need, and which are not there
   const root = await api.user('root', { admin: true });
   const path = '/api/dependency_resolvers/toolbox';
   expect((await ana.get(path)).status).toBe(403);
-  const asked = async (query: string) => (await root.get(`${path}${query}`)).body;
-  const here = { status: [{ name: 'here', version: '2', dependency_type: 'path' }] };
+  const getBody = async (query: string) => (await root.get(`${path}${query}`)).body;
+  const installed = { status: [{ name: 'here', version: '2', dependency_type: 'path' }] };
   const absent = { status: [{ name: 'absent', version: '2', dependency_type: null }] };
-  expect(await asked('')).toMatchObject([
-    { tool_ids: ['one', 'two'], ...here },
+  expect(await getBody('')).toMatchObject([
+    { tool_ids: ['one', 'two'], ...installed },
     { tool_ids: ['three'], ...absent },
   ]);
-  expect(await asked('?index_by=tools&tool_ids=two,three')).toMatchObject([
+  expect(await getBody('?index_by=tools&tool_ids=two,three')).toMatchObject([
     { tool_ids: ['three'], ...absent },
-    { tool_ids: ['two'], ...here },
+    { tool_ids: ['two'], ...installed },
   ]);
-  expect(await asked('?index_by=names')).toMatchObject({ err_code: 400008 });
+  expect(await getBody('?index_by=names')).toMatchObject({ err_code: 400008 });
   expect((await ana.get('/api/tools/three/requirements')).body).toMatchObject(absent.status);
 });
 
@@ -137,8 +139,8 @@ it('an administrator sees which container a tool would run in', async () => {
   expect((await root.get(`${path}/99`)).status).toBe(404);
 
   const requirements = [{ name: 'absent', type: 'package' }];
-  const asked = async (query: string) => (await root.get(`${path}/${query}`)).body;
-  expect(await asked('resolve?tool_id=named')).toMatchObject({
+  const getBody = async (query: string) => (await root.get(`${path}/${query}`)).body;
+  expect(await getBody('resolve?tool_id=named')).toMatchObject({
     tool_id: 'named',
     requirements,
     status: {
@@ -147,19 +149,19 @@ it('an administrator sees which container a tool would run in', async () => {
       container_resolver: explicit,
     },
   });
-  const nothing = { status: { model_class: 'NullDependency', dependency_type: null } };
-  expect(await asked('resolve?tool_id=bare')).toMatchObject(nothing);
-  expect(await asked('resolve?tool_id=named&requirements_only=True')).toMatchObject(nothing);
-  expect(await asked('resolve?tool_id=named&container_type=singularity')).toMatchObject({
+  const unresolved = { status: { model_class: 'NullDependency', dependency_type: null } };
+  expect(await getBody('resolve?tool_id=bare')).toMatchObject(unresolved);
+  expect(await getBody('resolve?tool_id=named&requirements_only=True')).toMatchObject(unresolved);
+  expect(await getBody('resolve?tool_id=named&container_type=singularity')).toMatchObject({
     status: { container_description: { identifier: 'docker://quay.io/it:2' } },
   });
-  expect(await asked('toolbox?resolver_type=mulled')).toMatchObject([nothing, nothing]);
-  expect(await asked('toolbox?tool_ids=bare')).toHaveLength(1);
-  expect(await asked('resolve')).toMatchObject({ err_code: 400008 });
-  expect(await asked('resolve?tool_id=other')).toMatchObject({ err_code: 404001 });
+  expect(await getBody('toolbox?resolver_type=mulled')).toMatchObject([unresolved, unresolved]);
+  expect(await getBody('toolbox?tool_ids=bare')).toHaveLength(1);
+  expect(await getBody('resolve')).toMatchObject({ err_code: 400008 });
+  expect(await getBody('resolve?tool_id=other')).toMatchObject({ err_code: 404001 });
 });
 
-it("an administrator sees the image that a folder has for a tool's packages", async () => {
+it('an administrator sees the cached image that matches a tool’s packages', async () => {
   writeFileSync(
     join(folder, 'it.xml'),
     `<tool id="it" name="it" version="1" profile="23.0"><requirements><requirement type="package" version="2">absent</requirement>
@@ -184,7 +186,7 @@ it("an administrator sees the image that a folder has for a tool's packages", as
   });
 });
 
-it('an administrator reloads a tool whose wrapper has changed, and nobody else does', async () => {
+it('only an administrator can reload a changed tool wrapper', async () => {
   const wrapper = (name: string) =>
     writeFileSync(
       join(folder, 'it.xml'),

@@ -1,4 +1,4 @@
-/** Notifications: who gets them, what she may do with them, and what everybody is told. */
+/** Tests notification delivery, permissions, preferences and broadcasts. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { Mail, mailErrors } from '../../../../node/accounts/mail/mail.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
@@ -20,24 +20,24 @@ const message = (subject: string, change = {}) => ({
   ...{ source: 'admin', variant: 'info', category: 'message', ...change },
   content: { category: 'message', subject, message: 'The cluster is **down** on Monday.' },
 });
-const tell = (recipients: object, notification: object) =>
+const notify = (recipients: object, notification: object) =>
   admin.post('/api/notifications', { recipients, notification });
 const subjects = async (user: TestUser) =>
   (await user.get('/api/notifications')).body.map(({ content }) => content.subject);
 
-it('reach the users, and the members of groups, that an administrator names, once each', async () => {
+it('delivers a notification once to each named user and group member', async () => {
   const group = await api.core.accounts.roles.createGroup(
     { name: 'lab', users: [ben.account], roles: [] },
     { ownRole: false },
   );
-  const sent = await tell({ user_ids: [ben.account, cleo.account], group_ids: [group.id] }, message('Monday'));
+  const sent = await notify({ user_ids: [ben.account, cleo.account], group_ids: [group.id] }, message('Monday'));
   expect([sent.status, sent.body]).toMatchObject([200, { total_notifications_sent: 2 }]);
   expect([await subjects(ben), await subjects(cleo), await subjects(admin)]).toEqual([['Monday'], ['Monday'], []]);
   expect(await subjects(api.anonymous)).toEqual([]);
   expect((await ben.post('/api/notifications', { recipients: {}, notification: message('no') })).status).toBe(403);
 });
 
-it('are read and deleted by their receiver alone', async () => {
+it('only the recipient can read or delete a notification', async () => {
   const [{ id }] = (await ben.get('/api/notifications')).body;
   const unread = async () => (await ben.get('/api/notifications/status?since=2020-01-01T00:00:00')).body;
   expect(await unread()).toMatchObject({ total_unread_count: 1 });
@@ -53,21 +53,21 @@ it('are read and deleted by their receiver alone', async () => {
   expect(await subjects(ben)).toEqual([]);
 });
 
-it('come by e-mail or not at all, as she has chosen; the urgent ones always', async () => {
+it('follows the user’s delivery preferences, but always delivers urgent notifications', async () => {
   const choice = (enabled: boolean, email: boolean) => ({
     preferences: { message: { enabled, channels: { push: true, email } } },
   });
   const since = api.letters.length;
   expect((await ben.put('/api/notifications/preferences', choice(true, true))).body).toEqual(choice(true, true));
-  await tell({ user_ids: [ben.account] }, message('By mail'));
+  await notify({ user_ids: [ben.account] }, message('By mail'));
   await expect
     .poll(() => api.letters.slice(since).map(({ to, subject }) => [to, subject]))
     .toEqual([['ben@example.org', 'Galaxy: By mail']]);
   await ben.put('/api/notifications/preferences', choice(false, false));
-  expect((await tell({ user_ids: [ben.account] }, message('Unwanted'))).body).toMatchObject({
+  expect((await notify({ user_ids: [ben.account] }, message('Unwanted'))).body).toMatchObject({
     total_notifications_sent: 0,
   });
-  await tell({ user_ids: [ben.account] }, message('Fire', { variant: 'urgent' }));
+  await notify({ user_ids: [ben.account] }, message('Fire', { variant: 'urgent' }));
   expect(await subjects(ben)).toEqual(['Fire', 'By mail']);
   expect(
     (
@@ -78,23 +78,23 @@ it('come by e-mail or not at all, as she has chosen; the urgent ones always', as
   ).toBe(400);
 });
 
-it('are there for everybody who is named, however many e-mails wait', async () => {
+it('delivers to all recipients even when the mail queue is full', async () => {
   vi.spyOn(Mail.prototype, 'send').mockRejectedValueOnce(mailErrors('full', { max: 1 }));
   const urgent = message('Flood', { variant: 'urgent' });
-  const sent = await tell({ user_ids: [ben.account, admin.account] }, urgent);
+  const sent = await notify({ user_ids: [ben.account, admin.account] }, urgent);
   expect(sent.body).toMatchObject({ total_notifications_sent: 2 });
-  for (const who of [ben, admin]) expect(await subjects(who)).toContain('Flood');
+  for (const caller of [ben, admin]) expect(await subjects(caller)).toContain('Flood');
 });
 
-it('to everybody are shown from their time on, and before it to administrators alone', async () => {
+it('shows a broadcast only to administrators until its publication time', async () => {
   const content = {
     subject: 'Maintenance',
     message: 'Tonight',
     action_links: [{ action_name: 'More', link: 'https://example.org' }],
   };
   const later = { source: 'admin', variant: 'warning', content, publication_time: '2100-01-01T00:00:00' };
-  const made = await admin.post('/api/notifications/broadcast', later);
-  const { id } = made.body.notification;
+  const created = await admin.post('/api/notifications/broadcast', later);
+  const { id } = created.body.notification;
   const path = `/api/notifications/broadcast/${id}`;
   expect((await api.anonymous.get(path)).status).toBe(404);
   expect((await admin.get(path)).body).toMatchObject({ content, publication_time: '2100-01-01T00:00:00.000000' });

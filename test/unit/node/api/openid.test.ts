@@ -1,4 +1,4 @@
-/** Sign-in by an OpenID Connect provider: who is new, who has an account, who has linked the two. */
+/** Tests OpenID Connect sign-in for new users, existing accounts and linked identities. */
 import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ function browser(session?: string, node = api) {
   const own = new Browser((sent) => node.server.app.inject(sent));
   if (session !== undefined) own.cookies.set('galaxysession', session);
   const send = (method: 'GET' | 'POST' | 'DELETE', url: string) => own.send({ method, url });
-  /** To the provider, and the address with which it sends her back. */
+  /** Visits the provider and returns the callback URL that the provider redirects to. */
   const atProvider = async () => {
     const { redirect_uri } = (await send('POST', '/authnz/institute/login')).json();
     const back = await fetch(redirect_uri, { redirect: 'manual' });
@@ -44,14 +44,14 @@ function browser(session?: string, node = api) {
 }
 const sessionOf = (account: string) => api.core.accounts.sessions.issue(account).token;
 
-it('gives who is new an account when she wants one, and opens it from then on', async () => {
+it('creates an account for a new identity after confirmation, and signs in to it afterwards', async () => {
   provider.user = { sub: 'n-1', email: 'nora@example.org', preferred_username: 'Nora B.' };
   const nora = browser();
-  const asked = new URL((await nora.signIn()).headers.location ?? '', 'http://here');
-  expect([asked.pathname, asked.searchParams.get('confirm')]).toEqual(['/login/start', 'true']);
+  const confirmation = new URL((await nora.signIn()).headers.location ?? '', 'http://here');
+  expect([confirmation.pathname, confirmation.searchParams.get('confirm')]).toEqual(['/login/start', 'true']);
   expect(await nora.who()).toBe(null);
-  const create = `/authnz/institute/create_user?token=${asked.searchParams.get('provider_token')}`;
-  // Who was sent the address has not been at the provider with this browser.
+  const create = `/authnz/institute/create_user?token=${confirmation.searchParams.get('provider_token')}`;
+  // Another browser that obtains the URL has not authenticated with the provider.
   expect((await browser().send('POST', create)).statusCode).toBe(401);
   expect((await nora.send('POST', create)).json()).toEqual({ redirect_uri: '/' });
   expect(await nora.who()).toBe('nora-b.');
@@ -60,22 +60,22 @@ it('gives who is new an account when she wants one, and opens it from then on', 
   expect(await again.who()).toBe('nora-b.');
 });
 
-it('takes a visitor as one who has not signed in, and what she made along', async () => {
+it('treats an anonymous user as signed out, and carries the history over to the new account', async () => {
   provider.user = { sub: 'o-1', email: 'olga@example.org', preferred_username: 'olga' };
-  const ownHistory = async (visitor: ReturnType<typeof browser>) =>
-    (await visitor.send('GET', '/history/current_history_json')).json().id;
+  const ownHistory = async (client: ReturnType<typeof browser>) =>
+    (await client.send('GET', '/history/current_history_json')).json().id;
   const olga = browser();
-  const made = await ownHistory(olga);
-  const asked = new URL((await olga.signIn()).headers.location ?? '', 'http://here');
-  await olga.send('POST', `/authnz/institute/create_user?token=${asked.searchParams.get('provider_token')}`);
-  expect([await olga.who(), await ownHistory(olga)]).toEqual(['olga', made]);
+  const historyId = await ownHistory(olga);
+  const confirmation = new URL((await olga.signIn()).headers.location ?? '', 'http://here');
+  await olga.send('POST', `/authnz/institute/create_user?token=${confirmation.searchParams.get('provider_token')}`);
+  expect([await olga.who(), await ownHistory(olga)]).toEqual(['olga', historyId]);
   const again = browser();
   await ownHistory(again);
   expect((await again.signIn()).headers.location).toBe('/');
   expect(await again.who()).toBe('olga');
 });
 
-it('opens an account of before only after its owner has linked the two, and not after she has taken that back', async () => {
+it('signs in to an existing account only while its owner has the identity linked', async () => {
   const { account } = await api.user('ben');
   provider.user = { sub: 'b-1', email: 'ben@example.org' };
   const stranger = browser();
@@ -88,9 +88,9 @@ it('opens an account of before only after its owner has linked the two, and not 
     expect((await ben.send('GET', '/authnz')).json()).toMatchObject([
       { provider_label: 'Institute', email: 'ben@example.org' },
     ]);
-    const elsewhere = browser();
-    await elsewhere.signIn();
-    expect(await elsewhere.who()).toBe('ben');
+    const otherBrowser = browser();
+    await otherBrowser.signIn();
+    expect(await otherBrowser.who()).toBe('ben');
     expect((await ben.send('DELETE', '/authnz/institute/disconnect/')).statusCode).toBe(200);
     const later = browser();
     await later.signIn();
@@ -98,15 +98,18 @@ it('opens an account of before only after its owner has linked the two, and not 
   }
 });
 
-it('does not link an identity that opens another account', async () => {
+it('does not link an identity that is connected to another account', async () => {
   const [dora, emil] = [await api.user('dora'), await api.user('emil')];
   provider.user = { sub: 'd-1', email: 'dora@institute.example' };
   await browser(sessionOf(dora.account)).signIn();
-  const refused = await browser(sessionOf(emil.account)).signIn();
-  expect([refused.statusCode, refused.body]).toEqual([403, expect.stringContaining('opens another account')]);
+  const rejected = await browser(sessionOf(emil.account)).signIn();
+  expect([rejected.statusCode, rejected.body]).toEqual([
+    403,
+    expect.stringContaining('already connected to another account'),
+  ]);
 });
 
-it('opens a new account for somebody whose old one was purged', async () => {
+it('creates a new account for an identity whose previous account was purged', async () => {
   const { account } = await api.user('pia');
   provider.user = { sub: 'p-1', email: 'pia@institute.example', preferred_username: 'pia' };
   await browser(sessionOf(account)).signIn();
@@ -114,8 +117,8 @@ it('opens a new account for somebody whose old one was purged', async () => {
   expect((await browser().signIn()).statusCode).toBe(403);
   await api.core.accounts.purge(account);
   const pia = browser();
-  const asked = new URL((await pia.signIn()).headers.location ?? '', 'http://here').searchParams;
-  await pia.send('POST', `/authnz/institute/create_user?token=${asked.get('provider_token')}`);
+  const confirmation = new URL((await pia.signIn()).headers.location ?? '', 'http://here').searchParams;
+  await pia.send('POST', `/authnz/institute/create_user?token=${confirmation.get('provider_token')}`);
   const again = browser();
   await again.signIn();
   expect(await again.who()).toBe('pia-2');
@@ -124,14 +127,14 @@ it('opens a new account for somebody whose old one was purged', async () => {
 it.each([
   ['another nonce', { nonce: 'of somebody else' }],
   ['another client', { aud: 'another' }],
-  ['a time long past', { exp: 1000 }],
-])('refuses a word of the provider with %s', async (_what, twist) => {
+  ['an expiry time in the past', { exp: 1000 }],
+])('rejects an ID token with %s', async (_what, claims) => {
   provider.user = { sub: 'x-1', email: 'nora@example.org' };
-  provider.twist = twist;
+  provider.twist = claims;
   expect((await browser().signIn()).statusCode).toBe(403);
 });
 
-it('refuses who comes back in another browser', async () => {
+it('rejects a callback in another browser', async () => {
   provider.user = { sub: 'n-1', email: 'nora@example.org' };
   const back = await browser().atProvider();
   const other = browser();
@@ -139,24 +142,24 @@ it('refuses who comes back in another browser', async () => {
   expect(await other.who()).toBe(null);
 });
 
-it('passed on by another node, it is checked again', async () => {
+it('verifies an ID token again when another node forwards it', async () => {
   provider.user = { sub: 'n-1', email: 'nora@example.org' };
   const begun = await api.openId.begin('institute', 'http://127.0.0.1/authnz/institute/callback');
   const back = await fetch(begun.url, { redirect: 'manual' });
   const query = (back.headers.get('location') ?? '').split('?')[1] ?? '';
   const { issuer, idToken, subject } = await api.openId.finish(begun.flow, query);
   const account = (await api.core.accounts.byLogin('nora@example.org'))?.account ?? '';
-  const word = { issuer, idToken, nonce: begun.flow.nonce };
+  const proof = { issuer, idToken, nonce: begun.flow.nonce };
   expect(subject).toBe('n-1');
-  expect(await api.entrance.enter(account, word)).toMatchObject({ account, here: true });
-  await expect(api.entrance.enter(account, { ...word, nonce: 'another' })).rejects.toMatchObject({
+  expect(await api.entrance.enter(account, proof)).toMatchObject({ account, here: true });
+  await expect(api.entrance.enter(account, { ...proof, nonce: 'another' })).rejects.toMatchObject({
     code: 'openid/refused',
   });
   const other = (await api.user('otto')).account;
-  await expect(api.entrance.enter(other, word)).rejects.toMatchObject({ code: 'openid/refused' });
+  await expect(api.entrance.enter(other, proof)).rejects.toMatchObject({ code: 'openid/refused' });
 });
 
-it("keeps the browser at its node while the network's name is dead", async () => {
+it('does not redirect through the network while the network’s address is down', async () => {
   let isDown = false;
   const options = { 'openid.providers': api.core.options['openid.providers'], publicUrl: ORIGIN };
   const member = await openTestApi(options, undefined, undefined, [], {

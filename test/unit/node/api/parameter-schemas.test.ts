@@ -1,4 +1,4 @@
-/** What a tool takes, as data and as JSON schemas: programs outside check requests by them. */
+/** Tests the parameter models and JSON schemas of tools, which external programs use to validate requests. */
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +55,7 @@ const dataset = { src: 'hda', id: '0123456789abcdef' };
 const request = { table: dataset, lines: 2, mode: { how: 'fast' }, names: [{ name: 'one' }] };
 
 describe('the parameters of a tool', () => {
-  it('are told as its author defined them, of the version that is asked for', async () => {
+  it('are returned as the wrapper defines them, for the requested version', async () => {
     writeFileSync(join(folder, 'old.xml'), wrapper('1.0', '<param name="old" type="color"/>'));
     writeFileSync(join(folder, 'new.xml'), wrapper('2.0', INPUTS));
     const { user } = await openToolApi(folder);
@@ -88,17 +88,17 @@ describe('the parameters of a tool', () => {
     expect((await ana.get('/api/tools/none/inputs')).status).toBe(404);
   });
 
-  it('have a schema by which requests are right or wrong', async () => {
+  it('have a schema that accepts valid requests and rejects invalid ones', async () => {
     writeFileSync(join(folder, 'look.xml'), wrapper('1.0', INPUTS));
     const { user } = await openToolApi(folder);
-    const fits = await schemaOf(await user('ana'), 'parameter_request_schema');
-    expect(fits(request)).toBe(true);
-    expect(fits({ ...request, kinds: ['x'], more: [dataset], adv: { build: 'hg38' }, ratio: 0, strict: false })).toBe(
-      true,
-    );
-    expect(fits({ ...request, table: { __class__: 'Batch', values: [dataset, dataset] } })).toBe(true);
-    expect(fits({ ...request, mode: { how: 'exact', depth: 1 } })).toBe(true);
-    expect(fits({ ...request, mode: { how: 'none' } })).toBe(true);
+    const isValid = await schemaOf(await user('ana'), 'parameter_request_schema');
+    expect(isValid(request)).toBe(true);
+    expect(
+      isValid({ ...request, kinds: ['x'], more: [dataset], adv: { build: 'hg38' }, ratio: 0, strict: false }),
+    ).toBe(true);
+    expect(isValid({ ...request, table: { __class__: 'Batch', values: [dataset, dataset] } })).toBe(true);
+    expect(isValid({ ...request, mode: { how: 'exact', depth: 1 } })).toBe(true);
+    expect(isValid({ ...request, mode: { how: 'none' } })).toBe(true);
     const wrong: Record<string, unknown> = {
       table: { src: 'hdca', id: dataset.id },
       lines: 10,
@@ -111,31 +111,31 @@ describe('the parameters of a tool', () => {
       adv: { other: 1 },
       unknown: 1,
     };
-    for (const [name, value] of Object.entries(wrong)) expect(fits({ ...request, [name]: value }), name).toBe(false);
-    for (const name of ['table', 'lines']) expect(fits({ ...request, [name]: undefined }), name).toBe(false);
+    for (const [name, value] of Object.entries(wrong)) expect(isValid({ ...request, [name]: value }), name).toBe(false);
+    for (const name of ['table', 'lines']) expect(isValid({ ...request, [name]: undefined }), name).toBe(false);
   });
 
-  it('may be said in part in a landing request, and as files in a test', async () => {
+  it('may be partial in a landing request, and given as files in a test case', async () => {
     writeFileSync(join(folder, 'look.xml'), wrapper('1.0', INPUTS));
     const { user } = await openToolApi(folder);
     const ana = await user('ana');
-    const lands = await schemaOf(ana, 'parameter_landing_request_schema');
-    expect(lands({})).toBe(true);
-    expect(lands({ table: { src: 'url', url: 'https://example.org/a.bed', ext: 'bed' } })).toBe(true);
-    expect(lands({ lines: 'two' })).toBe(false);
-    const tests = await schemaOf(ana, 'parameter_test_case_xml_schema');
+    const isValidLanding = await schemaOf(ana, 'parameter_landing_request_schema');
+    expect(isValidLanding({})).toBe(true);
+    expect(isValidLanding({ table: { src: 'url', url: 'https://example.org/a.bed', ext: 'bed' } })).toBe(true);
+    expect(isValidLanding({ lines: 'two' })).toBe(false);
+    const isValidTestCase = await schemaOf(ana, 'parameter_test_case_xml_schema');
     const file = { class: 'File', path: 'a.bed', filetype: 'bed' };
     const elements = [{ identifier: 'forward', ...file }];
     const pair = { class: 'Collection', collection_type: 'paired', elements };
-    expect(tests({ ...request, table: file, kinds: 'x,y', pair })).toBe(true);
-    expect(tests(request)).toBe(false);
+    expect(isValidTestCase({ ...request, table: file, kinds: 'x,y', pair })).toBe(true);
+    expect(isValidTestCase(request)).toBe(false);
   });
 });
 
-describe('the picture of a tool', () => {
+describe('a tool’s icon', () => {
   const png = Buffer.concat([Buffer.from('89504e470d0a1a0a', 'hex'), Buffer.from('rest')]);
 
-  it('is sent once, and then known', async () => {
+  it('is served with an ETag, and then as 304', async () => {
     mkdirSync(join(folder, 'static'));
     writeFileSync(join(folder, 'static/look.png'), png);
     writeFileSync(join(folder, 'look.xml'), wrapper('1.0', '', '<icon src="static/look.png"/>'));
@@ -150,7 +150,7 @@ describe('the picture of a tool', () => {
     expect(again).toMatchObject({ status: 304, text: '' });
   });
 
-  it('is no other file of the machine', async () => {
+  it('must be an image inside the tool’s folder', async () => {
     const secret = mkdtempSync(join(tmpdir(), 'galaxy-elsewhere-'));
     try {
       writeFileSync(join(secret, 'a.png'), png);
@@ -172,7 +172,7 @@ describe('the picture of a tool', () => {
 });
 
 describe('the toolbox', () => {
-  it('is read again for an administrator, who also sees the versions of each tool', async () => {
+  it('can be reloaded by an administrator, who can also list each tool’s versions', async () => {
     writeFileSync(join(folder, 'a.xml'), wrapper('1.10', ''));
     const { user } = await openToolApi(folder);
     const ana = await user('ana');

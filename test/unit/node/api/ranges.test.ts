@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { matchesIfNoneMatch, matchesIfRange, parseRange } from '../../../../node/api/http/ranges.js';
 
-it('a range is what RFC 9110 says', () => {
+it('parses byte ranges as RFC 9110 specifies', () => {
   expect(parseRange('bytes=0-0', 10)).toEqual({ start: 0, end: 1 });
   expect(parseRange('bytes=5-', 10)).toEqual({ start: 5, end: 10 });
   expect(parseRange('bytes=-4', 10)).toEqual({ start: 6, end: 10 });
@@ -13,13 +13,13 @@ it('a range is what RFC 9110 says', () => {
   expect(parseRange('bytes=0-', 0)).toBe('unsatisfiable');
 });
 
-it('what is no single byte range is answered with the whole', () => {
+it('ignores a header that is not a single valid byte range', () => {
   for (const header of [undefined, 'bytes=', 'bytes=-', 'lines=1-2', 'bytes=1-2,4-5', 'bytes=5-2', 'bytes=a-b']) {
     expect(parseRange(header, 10)).toBeUndefined();
   }
 });
 
-it('a copy is known by any of the tags that are named, weak ones too, and by nothing else', () => {
+it('If-None-Match matches any listed ETag, including weak ones, and no others', () => {
   for (const header of ['"a"', 'W/"a"', '"b", "a"', '"b,c" , W/"a","d"', ' * '])
     expect(matchesIfNoneMatch(header, '"a"')).toBe(true);
   for (const header of [undefined, '', 'a', '"b"', '"A"', '"b,a"', 'W/"aa"', '"*"']) {
@@ -27,14 +27,14 @@ it('a copy is known by any of the tags that are named, weak ones too, and by not
   }
 });
 
-it('a part is continued only when the very same bytes are named', () => {
+it('If-Range matches only the identical strong ETag', () => {
   expect([undefined, '"a"', ' "a" '].map((header) => matchesIfRange(header, '"a"'))).toEqual([true, true, true]);
   for (const header of ['W/"a"', '"b"', '*', '"a", "b"', 'Fri, 18 Dec 2020 04:00:00 GMT', '']) {
     expect(matchesIfRange(header, '"a"')).toBe(false);
   }
 });
 
-it('no header reaches outside the file', () => {
+it('a parsed range never extends beyond the file', () => {
   fc.assert(
     fc.property(fc.string(), fc.nat(), fc.nat(), fc.nat(100), (noise, a, b, size) => {
       for (const header of [noise, `bytes=${a}-${b}`, `bytes=-${a}`, `bytes=${a}-`]) {

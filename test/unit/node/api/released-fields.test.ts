@@ -1,4 +1,7 @@
-/** Values that programs of version 0.1.0 rely on. test/e2e/replay.test.ts compares only statuses and types. */
+/**
+ * Tests response values that clients of version 0.1.0 rely on. test/e2e/replay.test.ts compares only statuses and
+ * types.
+ */
 import { afterEach, expect, it } from 'vitest';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
@@ -15,7 +18,7 @@ async function withPublishedHistory() {
   return { api, ana, dataset, url: `/api/histories/${history}` };
 }
 
-it("`owner` says whether a history is the caller's", async () => {
+it('`owner` indicates whether the caller owns the history', async () => {
   const { api, ana, url } = await withPublishedHistory();
   for (const user of [ana, await api.user('bob'), api.anonymous]) {
     expect((await user.get(url)).body).toHaveProperty('owner', user === ana);
@@ -33,7 +36,7 @@ it.each(FROM_PAGE)('the web client gets no `owner`, which it would show as the a
   expect((await ana.get(url, headers)).body).toHaveProperty('owner', true);
 });
 
-it('lists of items identify each item, whatever `keys` names', async () => {
+it('item lists include each item’s id regardless of `keys`', async () => {
   const { ana, dataset, url } = await withPublishedHistory();
   const [summary] = (await ana.get(`${url}/contents?v=dev&view=summary`)).body;
   expect((await ana.get(`${url}/contents?v=dev&keys=size`)).body).toEqual([{ ...summary, id: dataset, size: 5 }]);

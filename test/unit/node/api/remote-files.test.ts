@@ -1,34 +1,36 @@
-/** Folders of the server that the administrator names: browsed as the client's "Choose remote files" does, and taken from. */
+/**
+ * Tests browsing configured file sources, as the client's "Choose remote files" dialog does, and uploading from them.
+ */
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
-let place: string;
+let root: string;
 let api: TestApi;
 let ana: TestUser;
 
 beforeAll(async () => {
-  place = mkdtempSync(join(tmpdir(), 'remote-files-'));
-  const folder = join(place, 'runs');
+  root = mkdtempSync(join(tmpdir(), 'remote-files-'));
+  const folder = join(root, 'runs');
   mkdirSync(join(folder, 'May 2026', 'lane 1'), { recursive: true });
-  mkdirSync(join(place, 'private'));
-  writeFileSync(join(place, 'private', 'secret.txt'), 'secret');
+  mkdirSync(join(root, 'private'));
+  writeFileSync(join(root, 'private', 'secret.txt'), 'secret');
   writeFileSync(join(folder, 'a.fasta'), '>a\nACGT\n');
   writeFileSync(join(folder, 'May 2026', 'b.txt'), 'b');
   writeFileSync(join(folder, 'May 2026', 'lane 1', 'c%20.txt'), 'c');
-  symlinkSync(join(place, 'private'), join(folder, 'out'));
-  symlinkSync(join(place, 'private', 'secret.txt'), join(folder, 'out.txt'));
+  symlinkSync(join(root, 'private'), join(folder, 'out'));
+  symlinkSync(join(root, 'private', 'secret.txt'), join(folder, 'out.txt'));
   symlinkSync('a.fasta', join(folder, 'z.fasta'));
   const runs = { id: 'runs', label: 'Sequencer', doc: 'What came off it', folder };
-  const gone = { id: 'gone', label: 'Not mounted', doc: '', folder: join(place, 'gone') };
+  const gone = { id: 'gone', label: 'Not mounted', doc: '', folder: join(root, 'gone') };
   api = await openTestApi({ 'uploads.fileSources': [runs, gone] });
   ana = await api.user('ana');
 });
 afterAll(async () => {
   await closeTestApis();
-  rmSync(place, { recursive: true, force: true });
+  rmSync(root, { recursive: true, force: true });
 });
 
 const list = (target: string, more = '') =>
@@ -38,7 +40,7 @@ const urisOf = async (target: string, more = '') => {
   return body.map(({ uri }) => uri);
 };
 
-it('lists the sources, and the client offers them', async () => {
+it('lists the file sources and enables them in the client configuration', async () => {
   expect((await ana.get('/api/remote_files/plugins?browsable_only=true')).body).toMatchObject([
     { id: 'runs', uri_root: 'gxfiles://runs', label: 'Sequencer', writable: false, browsable: true },
     { id: 'gone' },
@@ -49,7 +51,7 @@ it('lists the sources, and the client offers them', async () => {
   expect((await api.anonymous.get('/api/remote_files?target=gxfiles://runs')).status).toBeGreaterThanOrEqual(401);
 });
 
-it('shows a folder, what is in all its folders, a page of it and what fits some letters', async () => {
+it('lists a folder, with recursion, paging and search', async () => {
   expect((await list('gxfiles://runs')).body).toEqual([
     { class: 'Directory', name: 'May 2026', path: 'May 2026', uri: 'gxfiles://runs/May 2026' },
     {
@@ -67,7 +69,7 @@ it('shows a folder, what is in all its folders, a page of it and what fits some 
   expect(await urisOf('gxfiles://runs', '&query=FASTA')).toHaveLength(2);
 });
 
-it('says in one line what is not there, and shows nothing outside the folder', async () => {
+it('reports missing or invalid targets without revealing anything outside the folder', async () => {
   for (const [target, status] of [
     ['gxfiles://other', 404],
     ['gxfiles://gone', 404],
@@ -81,11 +83,11 @@ it('says in one line what is not there, and shows nothing outside the folder', a
   ] as const) {
     const { status: got, body } = await list(target);
     expect([target, got, typeof body.err_msg]).toEqual([target, status, 'string']);
-    expect(body.err_msg).not.toContain(place);
+    expect(body.err_msg).not.toContain(root);
   }
 });
 
-it('a file of a source is an upload like any other; one of no source is refused before anything is made', async () => {
+it('uploads a file from a source, and rejects other paths before creating a job', async () => {
   const history = (await ana.post('/api/histories', { name: 'work' })).body.id;
   const fetch = (url: string) =>
     ana.post('/api/tools/fetch', {
@@ -103,17 +105,17 @@ it('a file of a source is an upload like any other; one of no source is refused 
   expect(api.jobs.fetched).toHaveLength(before);
 });
 
-it('a whole folder becomes a collection, as its folders are nested, and a path is for administrators', async () => {
-  const fetch = (who: TestUser, target: object) => {
+it('uploads a folder as a nested collection, and allows server paths only for administrators', async () => {
+  const fetch = (caller: TestUser, target: object) => {
     const targets = [{ destination: { type: 'hdca' }, name: 'runs', ...target }];
-    return who.post('/api/tools/fetch', { targets });
+    return caller.post('/api/tools/fetch', { targets });
   };
-  mkdirSync(join(place, 'runs', 'flat', 'x'), { recursive: true });
-  writeFileSync(join(place, 'runs', 'flat', 'x', '1.txt'), '1');
-  writeFileSync(join(place, 'runs', 'flat', 'x', '2.txt'), '2');
+  mkdirSync(join(root, 'runs', 'flat', 'x'), { recursive: true });
+  writeFileSync(join(root, 'runs', 'flat', 'x', '1.txt'), '1');
+  writeFileSync(join(root, 'runs', 'flat', 'x', '2.txt'), '2');
   const nested = { collection_type: 'list:list', elements_from: 'directory' };
-  const answer = await fetch(ana, { ...nested, src: 'url', url: 'gxfiles://runs/flat' });
-  expect([answer.status, answer.body.output_collections?.length], answer.text).toEqual([200, 1]);
+  const response = await fetch(ana, { ...nested, src: 'url', url: 'gxfiles://runs/flat' });
+  expect([response.status, response.body.output_collections?.length], response.text).toEqual([200, 1]);
   expect(api.jobs.fetched.at(-1)?.items).toMatchObject([
     { source: { url: 'gxfiles://runs/flat/x/1.txt' }, place: { identifiers: ['x', '1.txt'] } },
     { source: { url: 'gxfiles://runs/flat/x/2.txt' }, place: { identifiers: ['x', '2.txt'] } },
@@ -121,10 +123,10 @@ it('a whole folder becomes a collection, as its folders are nested, and a path i
   expect(
     (await fetch(ana, { ...nested, collection_type: 'list', src: 'url', url: 'gxfiles://runs/flat' })).status,
   ).toBe(400);
-  const byPath = { ...nested, src: 'path', path: join(place, 'runs', 'flat') };
+  const byPath = { ...nested, src: 'path', path: join(root, 'runs', 'flat') };
   expect((await fetch(ana, byPath)).status).toBe(403);
-  const keeper = await api.user('keeper', { admin: true });
-  expect((await fetch(keeper, byPath)).status).toBe(200);
-  expect((await fetch(keeper, { ...byPath, path: join(place, 'private') })).status).toBeGreaterThanOrEqual(400);
+  const admin = await api.user('keeper', { admin: true });
+  expect((await fetch(admin, byPath)).status).toBe(200);
+  expect((await fetch(admin, { ...byPath, path: join(root, 'private') })).status).toBeGreaterThanOrEqual(400);
   expect((await fetch(ana, { ...nested, src: 'server_dir', server_dir: 'runs/none' })).status).toBe(404);
 });

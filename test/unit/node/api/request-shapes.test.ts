@@ -1,4 +1,4 @@
-/** The less obvious forms of requests that Galaxy accepts, and that scripts therefore send. */
+/** Tests less common request formats that Galaxy accepts and that scripts therefore send. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import {
   closeTestApis,
@@ -24,7 +24,7 @@ const fetchTarget = (target: object) => anna.post('/api/tools/fetch', { history_
 const contents = (datasets: { id: string }[]) =>
   Promise.all(datasets.map(async ({ id }) => (await anna.get(`/api/datasets/${id}/display`)).text));
 
-it('reads the fields of an invocation from strings of JSON', async () => {
+it('accepts invocation fields as JSON strings', async () => {
   const workflow = { class: 'GalaxyWorkflow', inputs: { count: 'int' }, steps: {} };
   const { id } = (await anna.post('/api/workflows', { workflow })).body;
   const invoke = (inputs: string) =>
@@ -91,7 +91,7 @@ it.each([
 const master = (method: string, url: string, body?: object) =>
   api.anonymous.request(method, url, body, { 'x-api-key': MASTER_KEY });
 
-it('lets the master key fill a library, also with a dataset that is still being uploaded', async () => {
+it('lets the master key add to a library, including a dataset that is still being uploaded', async () => {
   expect((await master('POST', '/api/libraries', { name: 'Reads' })).body.err_msg).toContain('needs a user');
   await api.user('admin', { admin: true });
   const folder = String((await master('POST', '/api/libraries', { name: 'Reads' })).body.root_folder_id).slice(1);
@@ -109,7 +109,7 @@ it('lets the master key fill a library, also with a dataset that is still being 
   expect((await copied).body).toMatchObject({ state: 'ok' });
 });
 
-it("lists a private role in a group, without opening its user's data to the members", async () => {
+it('lists a private role in a group without giving the members access to that user’s data', async () => {
   const bert = await api.user('bert');
   const { id } = (await anna.paste(history, 'a\n')).body.outputs[0];
   expect((await master('PUT', `/api/datasets/${id}/permissions`, { action: 'make_private' })).status).toBe(200);

@@ -11,7 +11,7 @@ async function withHistory(change: Parameters<typeof openTestApi>[0] = {}) {
   return { ...api, ana, bob, eve, history, dataset, url: `/api/histories/${history}` };
 }
 
-it('a history that is shared by name is read by that user alone, until she is taken off the list', async () => {
+it('a history shared with a user is readable only by that user, until it is unshared', async () => {
   const { ana, bob, eve, anonymous, history, dataset, url } = await withHistory();
   const shared = await ana.put(`${url}/share_with_users`, { user_ids: ['bob@example.org'] });
   expect(shared).toMatchObject({
@@ -38,7 +38,7 @@ it('a history that is shared by name is read by that user alone, until she is ta
   expect(await bob.get(url)).toMatchObject({ status: 403 });
 });
 
-it('nobody is shared with who is not there, and a wrong name changes nothing', async () => {
+it('reports invalid recipients and leaves the sharing list unchanged', async () => {
   const { ana, bob, url } = await withHistory();
   await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] });
   const wrong = await ana.put(`${url}/share_with_users`, { user_ids: ['nobody@example.org', ana.account, '<b>'] });
@@ -53,13 +53,13 @@ it('nobody is shared with who is not there, and a wrong name changes nothing', a
   expect(await ana.put(`${url}/share_with_users`, { user_ids: 'bob' })).toMatchObject({ status: 400 });
 });
 
-it('a restricted dataset of a shared history stays closed until its owner opens it to those users', async () => {
+it('a restricted dataset in a shared history stays inaccessible until its owner grants access', async () => {
   const { ana, bob, eve, history, dataset, url } = await withHistory();
   const permissions = `/api/datasets/${dataset}/permissions`;
   const closed = await ana.put(permissions, { action: 'make_private' });
   expect(closed.body).toMatchObject({ access_dataset_roles: [['ana@example.org', ana.account]] });
-  const asked = await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] });
-  expect(asked.body).toMatchObject({
+  const attempt = await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] });
+  expect(attempt.body).toMatchObject({
     users_shared_with: [],
     extra: { can_share: false, can_change: [{ id: dataset }], accessible_count: 0 },
   });
@@ -78,24 +78,24 @@ it('a restricted dataset of a shared history stays closed until its owner opens 
   expect(await eve.get(`/api/datasets/${dataset}`)).toMatchObject({ status: 403 });
 });
 
-it('what is restricted in a shared history is in no download of it', async () => {
+it('downloads of a shared history omit restricted datasets', async () => {
   const { ana, bob, eve, history, dataset, url } = await withHistory();
   const open = (await ana.paste(history, 'two\n')).body.outputs[0].id;
   const element_identifiers = [dataset, open].map((id, at) => ({ name: `e${at}`, src: 'hda', id }));
-  const wish = {
+  const payload = {
     name: 'both',
     collection_type: 'list',
     history_id: history,
     element_identifiers,
     copy_elements: false,
   };
-  const collection = (await ana.post('/api/dataset_collections', wish)).body.id;
+  const collection = (await ana.post('/api/dataset_collections', payload)).body.id;
   await ana.put(`/api/datasets/${dataset}/permissions`, { action: 'make_private' });
   await ana.put(`${url}/share_with_users`, { user_ids: [bob.account], share_option: 'no_changes' });
   for (const path of ['archive?dry_run=false', `dataset_collections/${collection}/download`]) {
     const [own, shared] = [await ana.get(`${url}/contents/${path}`), await bob.get(`${url}/contents/${path}`)];
     expect([own.status, shared.status]).toEqual([200, 200]);
-    // Files are stored in it as they are.
+    // The zip is uncompressed, so file contents can be found in the response text.
     expect([own.text.includes('one\n'), own.text.includes('two\n')]).toEqual([true, true]);
     expect([shared.text.includes('one\n'), shared.text.includes('two\n')]).toEqual([false, true]);
   }
@@ -112,7 +112,7 @@ it('what is restricted in a shared history is in no download of it', async () =>
   }
 });
 
-it('who is taken off the list is not let in with those who come on it', async () => {
+it('a user removed from the sharing list loses access when it is granted to new recipients', async () => {
   const { ana, bob, eve, dataset, url } = await withHistory();
   await ana.put(`/api/datasets/${dataset}/permissions`, { action: 'make_private' });
   const share = (account: string) =>
@@ -124,7 +124,7 @@ it('who is taken off the list is not let in with those who come on it', async ()
   expect(await bob.get(`/api/datasets/${dataset}`)).toMatchObject({ status: 403 });
 });
 
-it('with sharing.readById, users read an unrestricted dataset, and visitors only one that was opened to everybody', async () => {
+it('with sharing.readById, users can read any unrestricted dataset, and anonymous users only public ones', async () => {
   const { ana, bob, anonymous, dataset } = await withHistory({ 'sharing.readById': true });
   const url = `/api/datasets/${dataset}`;
   expect((await bob.get(url)).body).toMatchObject({ id: dataset });
@@ -139,10 +139,10 @@ it('with sharing.readById, users read an unrestricted dataset, and visitors only
   expect((await ana.get(url)).status).toBe(200);
 });
 
-it('who has the role that a dataset asks for may read it, and with a managing role say who else', async () => {
+it('an access role allows reading a dataset, and a manage role allows changing its permissions', async () => {
   const { ana, bob, eve, anonymous, dataset } = await withHistory();
-  const made = { name: 'readers', description: 'who reads', user_ids: [bob.account] };
-  const role = (await anonymous.post('/api/roles', made, { 'x-api-key': MASTER_KEY })).body.id;
+  const fields = { name: 'readers', description: 'who reads', user_ids: [bob.account] };
+  const role = (await anonymous.post('/api/roles', fields, { 'x-api-key': MASTER_KEY })).body.id;
   const url = `/api/datasets/${dataset}/permissions`;
   const set = await ana.put(url, { action: 'set_permissions', 'access_ids[]': [role], 'manage_ids[]': [role] });
   expect(set.body).toEqual({
@@ -158,7 +158,7 @@ it('who has the role that a dataset asks for may read it, and with a managing ro
   expect(unknown).toMatchObject({ status: 400, body: { err_code: 400008 } });
 });
 
-it('"make private" takes back every way to a history, and what is made there later is private too', async () => {
+it('"make private" revokes all sharing of a history, and applies to future datasets too', async () => {
   const { ana, bob, history, url } = await withHistory();
   await ana.put(`${url}/publish`);
   await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] });
@@ -171,7 +171,7 @@ it('"make private" takes back every way to a history, and what is made there lat
   expect(await ana.post('/history/make_private', {})).toMatchObject({ status: 400 });
 });
 
-it('visitors read nothing where the administrator does not allow it', async () => {
+it('anonymous users cannot read published histories if sharing.visitors is false', async () => {
   const { ana, bob, anonymous, url } = await withHistory({ 'sharing.visitors': false });
   await ana.put(`${url}/publish`);
   expect((await bob.get(url)).status).toBe(200);
@@ -179,7 +179,7 @@ it('visitors read nothing where the administrator does not allow it', async () =
   expect((await anonymous.get('/api/histories/published')).body).toEqual([]);
 });
 
-it('the client’s forms say who reads one dataset, what a history will hold, and what is made in later ones', async () => {
+it('the client’s forms set a dataset’s permissions, a history’s defaults and a user’s defaults', async () => {
   const { ana, bob, history, dataset } = await withHistory();
   const only = { DATASET_MANAGE_PERMISSIONS: [ana.account], DATASET_ACCESS: [ana.account] };
   await ana.put('/dataset/set_edit', { dataset_id: dataset, operation: 'permission', ...only });

@@ -1,4 +1,4 @@
-/** How long requests may take, over real connections; the silence is said by the test and not waited for. */
+/** Tests request timeouts over real connections. The tests emit the timeout event instead of waiting for it. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.
 
 afterEach(closeTestApis);
 
-it('a request may take as long as its body goes on coming; one whose sender fell silent is ended', async () => {
+it('sets no overall request timeout, but closes a connection whose body has stalled', async () => {
   const { server, user } = await openTestApi();
   const { url } = await server.start();
   const { hostname, port } = new URL(url);
@@ -27,10 +27,10 @@ it('a request may take as long as its body goes on coming; one whose sender fell
   await closed;
 });
 
-it('a request that is all here is answered, however long that takes, and so is one that waits for us to read', async () => {
+it('does not time out a request that is complete or that waits for the server to read it', async () => {
   const server = createServer(async (request, response) => {
     abortOnIdleBody(request, response);
-    // As much as is taken of a body that nobody reads.
+    // Wait until the unread body has filled the stream's buffer.
     while (request.readableLength < request.readableHighWaterMark) await new Promise(setImmediate);
     request.socket.emit('timeout', request.socket);
     request.resume();
@@ -50,7 +50,7 @@ it('a request that is all here is answered, however long that takes, and so is o
   }
 });
 
-it('a connection outlives what a proxy in front keeps for its next request', async () => {
+it('the keep-alive timeout is longer than a reverse proxy’s idle timeout', async () => {
   const { server } = await openTestApi();
   expect(server.httpServer.keepAliveTimeout).toBe(KEEP_ALIVE_MS);
   expect(KEEP_ALIVE_MS).toBeGreaterThan(120_000);

@@ -1,4 +1,4 @@
-/** Tags one by one, and the storage page: what was put away is listed with its size, and purged when its owner says so. */
+/** Tests the tag endpoints, and the storage page that lists deleted items with their sizes and purges them. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -16,32 +16,32 @@ beforeAll(async () => {
 afterAll(closeTestApis);
 
 it('adds, changes, reads and removes a tag of a history and of a dataset', async () => {
-  for (const [thing, show] of [
+  for (const [itemUrl, detailsUrl] of [
     [`/api/histories/${history}`, `/api/histories/${history}`],
     [`/api/histories/${history}/contents/${dataset}`, `/api/datasets/${dataset}`],
   ]) {
-    const { body: made } = await user.post(`${thing}/tags/origin`, { value: 'sea' });
+    const { body: made } = await user.post(`${itemUrl}/tags/origin`, { value: 'sea' });
     expect(made).toMatchObject({ user_tname: 'origin', user_value: 'sea' });
-    expect((await user.get(show as string)).body.tags).toEqual(['origin:sea']);
-    await user.put(`${thing}/tags/origin`, { value: 'lake' });
-    await user.post(`${thing}/tags/cold`);
-    expect((await user.get(show as string)).body.tags).toEqual(['origin:lake', 'cold']);
-    expect((await user.get(`${thing}/tags/origin`)).body).toMatchObject({ id: made.id, user_value: 'lake' });
-    expect((await user.get(`${thing}/tags`)).body).toHaveLength(2);
-    expect((await other.delete(`${thing}/tags/origin`)).status).toBeGreaterThanOrEqual(403);
-    expect((await user.delete(`${thing}/tags/origin`)).text).toBe('true');
-    expect((await user.delete(`${thing}/tags/origin`)).status).toBe(404);
-    expect((await user.get(show as string)).body.tags).toEqual(['cold']);
+    expect((await user.get(detailsUrl as string)).body.tags).toEqual(['origin:sea']);
+    await user.put(`${itemUrl}/tags/origin`, { value: 'lake' });
+    await user.post(`${itemUrl}/tags/cold`);
+    expect((await user.get(detailsUrl as string)).body.tags).toEqual(['origin:lake', 'cold']);
+    expect((await user.get(`${itemUrl}/tags/origin`)).body).toMatchObject({ id: made.id, user_value: 'lake' });
+    expect((await user.get(`${itemUrl}/tags`)).body).toHaveLength(2);
+    expect((await other.delete(`${itemUrl}/tags/origin`)).status).toBeGreaterThanOrEqual(403);
+    expect((await user.delete(`${itemUrl}/tags/origin`)).text).toBe('true');
+    expect((await user.delete(`${itemUrl}/tags/origin`)).status).toBe(404);
+    expect((await user.get(detailsUrl as string)).body.tags).toEqual(['cold']);
   }
 });
 
-it('loses none of several that come at the same time', async () => {
+it('stores all tags that are added concurrently', async () => {
   const names = ['one', 'two', 'three', 'four'];
   await Promise.all(names.map((name) => user.post(`/api/histories/${history}/tags/${name}`)));
   expect((await user.get(`/api/histories/${history}`)).body.tags).toEqual(expect.arrayContaining(names));
 });
 
-it('sets all tags of a thing at once, of the caller’s own alone', async () => {
+it('replaces all tags of an item, only for its owner', async () => {
   const body = { item_class: 'HistoryDatasetAssociation', item_id: dataset, item_tags: ['a', 'b', 'a'] };
   expect((await other.put('/api/tags', body)).status).toBeGreaterThanOrEqual(403);
   expect((await user.put('/api/tags', body)).status).toBe(204);
@@ -49,7 +49,7 @@ it('sets all tags of a thing at once, of the caller’s own alone', async () => 
   expect((await user.put('/api/tags', { ...body, item_class: 'Planet' })).status).toBe(400);
 });
 
-it('keeps tags in one form, however they are written', async () => {
+it('normalises tags and limits their number', async () => {
   const tags = ['#sample 1', 'name:sample1', 'organ=liver', 'a, b', ' ', 'A'];
   const { body } = await user.put(`/api/datasets/${dataset}`, { tags });
   expect(body.tags).toEqual(['name:sample1', 'organ:liver', 'a', 'b', 'A']);
@@ -60,7 +60,7 @@ it('keeps tags in one form, however they are written', async () => {
   expect((await user.put(`/api/histories/${history}`, { tags: many })).status).toBe(400);
 });
 
-it('lists what was put away, and purges what is named', async () => {
+it('lists deleted datasets and purges the selected ones', async () => {
   expect((await user.get('/api/storage/datasets/discarded')).body).toEqual([]);
   await user.delete(`/api/datasets/${dataset}`);
   expect((await user.get('/api/storage/datasets/discarded')).body).toMatchObject([{ id: dataset, size: 9 }]);
@@ -73,7 +73,7 @@ it('lists what was put away, and purges what is named', async () => {
   expect((await user.get('/api/storage/datasets/discarded/summary')).body).toEqual({ total_items: 0, total_size: 0 });
 });
 
-it('does the same for histories, deleted or archived', async () => {
+it('lists deleted histories and purges the selected ones', async () => {
   const spare = (await user.post('/api/histories', { name: 'spare' })).body.id;
   await user.delete(`/api/histories/${spare}`);
   expect((await user.get('/api/storage/histories/discarded')).body).toMatchObject([{ id: spare, name: 'spare' }]);

@@ -1,4 +1,4 @@
-/** The API of a node whose tools are the wrappers in a folder, and no others. */
+/** Test fixture: a node's API whose toolbox contains only the wrappers in a given folder. */
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../../../node/options.js';
 import type { RequirementResolver } from '../../../../node/toolbox/requirements/requirements.js';

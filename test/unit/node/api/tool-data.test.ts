@@ -1,4 +1,4 @@
-/** Data tables over the API: everybody sees which there are, the admin what is in them. */
+/** Tests the data table API: any user can list the tables, and administrators can read their entries. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -22,7 +22,7 @@ beforeAll(async () => {
 });
 afterAll(closeTestApis);
 
-it('names the tables to everybody, and shows their lines to admins alone', async () => {
+it('lists the tables for all users, and shows their entries only to administrators', async () => {
   const { body } = await user.get('/api/tool_data');
   expect(body).toContainEqual({ name: 'all_fasta', model_class: 'TabularToolDataTable' });
   expect((await user.get('/api/tool_data/all_fasta')).status).toBe(403);
@@ -39,7 +39,7 @@ it('names the tables to everybody, and shows their lines to admins alone', async
   expect((await admin.get('/api/tool_data/nothing')).status).toBe(404);
 });
 
-it('hands out the files of a line, and no others', async () => {
+it('serves only the files that belong to an entry', async () => {
   const { body } = await admin.get('/api/tool_data/all_fasta/fields/phage');
   expect(body).toMatchObject({ fields: { value: 'phage', name: 'The phage' }, files: { 'phage.fa': 8 } });
   expect((await admin.get('/api/tool_data/all_fasta/fields/phage/files/phage.fa')).text).toBe('>p\nACGT\n');
@@ -47,7 +47,7 @@ it('hands out the files of a line, and no others', async () => {
   expect((await admin.get('/api/tool_data/all_fasta/fields/none')).status).toBe(404);
 });
 
-it('takes out the line that is named whole, and keeps comments and the other lines', async () => {
+it('deletes an entry given in full, and preserves comments and other entries', async () => {
   const before = await readFile(loc, 'utf8');
   const [, phage = '', other = ''] = before.split('\n');
   expect((await admin.delete('/api/tool_data/all_fasta', { values: 'phage' })).status).toBe(400);
@@ -58,7 +58,7 @@ it('takes out the line that is named whole, and keeps comments and the other lin
   expect(await readFile(loc, 'utf8')).toBe(`# genomes\n${other}\n`);
 });
 
-it('reads pieces of the genomes that are installed', async () => {
+it('returns sequence ranges of installed genomes', async () => {
   const folder = join(api.folder, 'tool-data');
   const fasta = join(folder, 'two.fa');
   await writeFile(fasta, '>one first\nACGTA\nCCGGT\nTT\n>two\nGATTACA\n');
@@ -72,7 +72,7 @@ it('reads pieces of the genomes that are installed', async () => {
   expect(await piece('chrom=one&low=4&high=5')).toBe('A');
   expect(await piece('chrom=two&low=1&high=100')).toBe('ATTACA');
   expect(await piece('chrom=two&low=7&high=9')).toBe('');
-  const status = async (path: string, who = user) => (await who.get(`/api/genomes/${path}`)).status;
+  const status = async (path: string, caller = user) => (await caller.get(`/api/genomes/${path}`)).status;
   expect(await status('both/sequences?chrom=three')).toBe(404);
   expect(await status('both/sequences')).toBe(400);
   expect(await status('both/sequences?chrom=one&low=5&high=1')).toBe(400);

@@ -1,4 +1,4 @@
-/** POST /api/jobs: the request is there to be asked after, and names its jobs. */
+/** Tests that `POST /api/jobs` stores a tool request, which can be queried and lists its jobs. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -13,12 +13,12 @@ beforeAll(async () => {
 });
 afterAll(closeTestApis);
 
-it('runs the tool, and says which jobs came of it', async () => {
+it('runs the tool and lists the resulting jobs', async () => {
   const { body: pasted } = await user.paste(history, 'text');
   const inputs = { input1: { src: 'hda', id: pasted.outputs[0].id } };
-  const asked = { tool_id: 'cat1', history_id: history, inputs, strict: true, send_email_notification: false };
-  const answer = (await user.post('/api/jobs', asked)).body;
-  const path = `/api/tool_requests/${answer.tool_request_id}`;
+  const payload = { tool_id: 'cat1', history_id: history, inputs, strict: true, send_email_notification: false };
+  const response = (await user.post('/api/jobs', payload)).body;
+  const path = `/api/tool_requests/${response.tool_request_id}`;
   const { body: request } = await user.get(path);
   expect(request).toMatchObject({ state: 'submitted', request: { tool_id: 'cat1', inputs }, implicit_collections: [] });
   expect(request.jobs).toHaveLength(1);
@@ -28,11 +28,11 @@ it('runs the tool, and says which jobs came of it', async () => {
   expect((await other.get(path)).status).toBe(404);
 });
 
-it('refuses what cannot run, by parameter, and notes nothing', async () => {
-  const refused = await user.post('/api/jobs', { tool_id: 'cat1', history_id: history, inputs: {} });
-  expect(refused).toMatchObject({ status: 400, body: { err_data: { input1: 'Please choose a dataset.' } } });
+it('rejects an invalid request with per-parameter errors, and does not store it', async () => {
+  const rejected = await user.post('/api/jobs', { tool_id: 'cat1', history_id: history, inputs: {} });
+  expect(rejected).toMatchObject({ status: 400, body: { err_data: { input1: 'Please choose a dataset.' } } });
   expect((await user.post('/api/jobs', { history_id: history })).status).toBe(400);
-  // As JSON and as a text of it; nothing is followed as deep as that.
+  // Excessive nesting is rejected both in the JSON body and in a JSON string inside it.
   const brackets = `${'['.repeat(20_000)}${']'.repeat(20_000)}`;
   for (const [url, inputs] of [
     ['/api/jobs', `{"x":${brackets}}`],

@@ -1,4 +1,4 @@
-/** The tests of a wrapper, as programs outside read them to run them. */
+/** Tests the endpoint from which external test runners read a wrapper's test cases. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ const wrapper = (version: string) => `<tool id="first" name="First lines" versio
     <output name="out" file="b.txt" lines_diff="2"><assert_contents><has_text text="x"/></assert_contents></output>
   </test></tests></tool>`;
 
-it('are told with inputs, files and what is expected; of every version by *', async () => {
+it('returns test cases with inputs, files and expected outputs, for all versions with tool_version=*', async () => {
   writeFileSync(join(folder, 'old.xml'), wrapper('1.0'));
   writeFileSync(join(folder, 'new.xml'), wrapper('2.0'));
   const { user } = await openToolApi(folder);

@@ -14,7 +14,7 @@ async function withInput() {
   return { ...api, ana, history, input, run };
 }
 
-it('the toolbox is told as a panel, as a list, by search and one by one', async () => {
+it('returns tools as a panel, as a list, by search and individually', async () => {
   const { ana } = await withInput();
   const ids = (list: { id: string }[]) => list.map(({ id }) => id);
   const all = ['cat1', 'Show beginning1', 'shed/repos/x/tool/1.0'];
@@ -30,7 +30,7 @@ it('the toolbox is told as a panel, as a list, by search and one by one', async 
   expect((await ana.get('/api/tools/nothing')).body).toMatchObject({ err_code: 404001 });
 });
 
-it('ids with spaces and slashes name their tools', async () => {
+it('resolves tool ids that contain spaces and slashes', async () => {
   const { ana, history } = await withInput();
   expect((await ana.get('/api/tools/Show%20beginning1')).body.id).toBe('Show beginning1');
   for (const id of ['shed/repos/x/tool/1.0', encodeURIComponent('shed/repos/x/tool/1.0')]) {
@@ -43,7 +43,7 @@ it('ids with spaces and slashes name their tools', async () => {
   expect((await ana.get('/api/tools/cat1/requirements')).body).toMatchObject([{ name: 'coreutils', version: '9.1' }]);
 });
 
-it('the form is built for the current history, with what the user has chosen', async () => {
+it('builds the tool form for the current history with the user’s values', async () => {
   const { ana, history, input } = await withInput();
   const form = await ana.get('/api/tools/cat1/build?version=latest&tool_version=latest');
   expect(form.body).toMatchObject({ id: 'cat1', history_id: history, choices: [input] });
@@ -52,10 +52,10 @@ it('the form is built for the current history, with what the user has chosen', a
   expect(filled.body.state_inputs).toEqual(chosen);
 });
 
-it('a run answers with its outputs and jobs, and the job with its inputs, outputs and details', async () => {
+it('a tool run returns its outputs and jobs, and the job endpoints return inputs, outputs and details', async () => {
   const { ana, input, run, jobs, history } = await withInput();
-  const made = await run({ input1: { batch: false, values: [{ id: input, src: 'hda', map_over_type: null }] } });
-  expect(made).toMatchObject({
+  const created = await run({ input1: { batch: false, values: [{ id: input, src: 'hda', map_over_type: null }] } });
+  expect(created).toMatchObject({
     status: 200,
     body: {
       outputs: [{ output_name: 'out_file1', name: 'cat1 on data 1', hid: 2, state: 'new' }],
@@ -63,12 +63,12 @@ it('a run answers with its outputs and jobs, and the job with its inputs, output
       errors: [],
     },
   });
-  const [output, job] = [made.body.outputs[0].id, made.body.jobs[0].id];
-  const ends = (part: string) => ana.get(`/api/jobs/${job}${part}`);
-  expect((await ends('/inputs')).body).toEqual([{ name: 'input1', dataset: { src: 'hda', id: input } }]);
-  expect((await ends('/outputs')).body).toEqual([{ name: 'out_file1', dataset: { src: 'hda', id: output } }]);
+  const [output, job] = [created.body.outputs[0].id, created.body.jobs[0].id];
+  const getJob = (part: string) => ana.get(`/api/jobs/${job}${part}`);
+  expect((await getJob('/inputs')).body).toEqual([{ name: 'input1', dataset: { src: 'hda', id: input } }]);
+  expect((await getJob('/outputs')).body).toEqual([{ name: 'out_file1', dataset: { src: 'hda', id: output } }]);
   await jobs.finish(ana.account, job, { out_file1: 'out\n' });
-  expect((await ends('')).body).toMatchObject({
+  expect((await getJob('')).body).toMatchObject({
     id: job,
     state: 'ok',
     exit_code: 0,
@@ -77,29 +77,29 @@ it('a run answers with its outputs and jobs, and the job with its inputs, output
     outputs: { out_file1: { id: output, src: 'hda' } },
     user_id: ana.account,
   });
-  expect((await ends('?full=True')).body).toMatchObject({
+  expect((await getJob('?full=True')).body).toMatchObject({
     stdout: 'said this',
     command_line: 'true',
     job_messages: [],
   });
-  expect((await ends('/metrics')).body).toContainEqual(
+  expect((await getJob('/metrics')).body).toContainEqual(
     expect.objectContaining({ name: 'runtime_seconds', raw_value: '1.5' }),
   );
-  expect((await ends('/destination_params')).body).toMatchObject({ Runner: 'local', Handler: 'this node' });
-  expect((await ends('/common_problems')).body).toEqual({ has_empty_inputs: false, has_duplicate_inputs: false });
-  expect((await ends('/parameters_display')).body.parameters).toMatchObject([
+  expect((await getJob('/destination_params')).body).toMatchObject({ Runner: 'local', Handler: 'this node' });
+  expect((await getJob('/common_problems')).body).toEqual({ has_empty_inputs: false, has_duplicate_inputs: false });
+  expect((await getJob('/parameters_display')).body.parameters).toMatchObject([
     { text: 'Concatenate', depth: 1, value: [{ id: input, hid: 1, name: 'Pasted Entry' }] },
   ]);
-  expect((await ends('/build_for_rerun')).body).toMatchObject({ id: 'cat1', job_id: job, history_id: history });
+  expect((await getJob('/build_for_rerun')).body).toMatchObject({ id: 'cat1', job_id: job, history_id: history });
   const prov = await ana.get(`/api/histories/${history}/contents/${output}/provenance?follow=True`);
   expect(prov.body).toMatchObject({ job_id: job, tool_id: 'cat1', parameters: { input1: { tool_id: 'upload1' } } });
   expect((await ana.get(`/api/invocations?job_id=${job}`)).body).toEqual([]);
 });
 
-it('parameters that do not fit are refused with their names, and nothing runs', async () => {
+it('rejects invalid parameters by name and runs nothing', async () => {
   const { run, ana, history, user } = await withInput();
-  const refused = await run({ input1: { src: 'hda', id: '00000000000000ff' } });
-  expect(refused).toMatchObject({
+  const rejected = await run({ input1: { src: 'hda', id: '00000000000000ff' } });
+  expect(rejected).toMatchObject({
     status: 400,
     body: {
       err_code: 400008,
@@ -135,38 +135,38 @@ it('jobs are listed by tool, history, state and day, newest first', async () => 
   expect((await ana.get('/api/jobs?date_range_min=yesterday')).status).toBe(400);
 });
 
-it('a job is cancelled once, and a finished one not at all', async () => {
+it('cancels a job only once, and passes on a request to resume it', async () => {
   const { ana, input, run, jobs } = await withInput();
-  const made = (await run({ input1: { src: 'hda', id: input } })).body;
-  const url = `/api/jobs/${made.jobs[0].id}`;
+  const created = (await run({ input1: { src: 'hda', id: input } })).body;
+  const url = `/api/jobs/${created.jobs[0].id}`;
   expect((await ana.delete(url)).body).toBe(true);
   expect((await ana.get(url)).body.state).toBe('deleted');
   expect((await ana.delete(url)).body).toBe(false);
-  expect(jobs.cancelled).toEqual([made.jobs[0].id]);
+  expect(jobs.cancelled).toEqual([created.jobs[0].id]);
   expect((await ana.put(`${url}/resume`)).body).toMatchObject([{ name: 'out_file1' }]);
-  expect(jobs.resumed).toEqual([made.jobs[0].id]);
+  expect(jobs.resumed).toEqual([created.jobs[0].id]);
 });
 
-it('a job is looked at by an administrator, and by who may read what it made; its command is not theirs', async () => {
+it('administrators and readers of its outputs can view a job, but readers do not see the command line', async () => {
   const { ana, input, run, jobs, history, user } = await withInput();
-  const made = (await run({ input1: { src: 'hda', id: input } })).body;
-  const url = `/api/jobs/${made.jobs[0].id}`;
+  const created = (await run({ input1: { src: 'hda', id: input } })).body;
+  const url = `/api/jobs/${created.jobs[0].id}`;
   const [bob, root] = [await user('bob'), await user('root', { admin: true })];
-  await jobs.finish(ana.account, made.jobs[0].id, { out_file1: 'out\n' });
+  await jobs.finish(ana.account, created.jobs[0].id, { out_file1: 'out\n' });
   expect((await root.get(`${url}?full=true`)).body).toMatchObject({ command_line: 'true', stdout: 'said this' });
   expect((await root.get(`${url}/destination_params`)).status).toBe(200);
   expect(await bob.get(url)).toMatchObject({ status: 403 });
   await ana.put(`/api/histories/${history}/publish`);
   expect((await bob.get(url)).body).toMatchObject({ state: 'ok', command_line: null, user_email: null });
   expect((await bob.get(`${url}/stdout`)).text).toBe('said this');
-  for (const refused of [await bob.delete(url), await bob.put(`${url}/resume`)]) {
-    expect(refused).toMatchObject({ status: 403, body: { err_code: 403003 } });
+  for (const rejected of [await bob.delete(url), await bob.put(`${url}/resume`)]) {
+    expect(rejected).toMatchObject({ status: 403, body: { err_code: 403003 } });
   }
-  // A reader runs the job again in a history of her own.
+  // The rerun form uses one of the reader's own histories.
   const form = (await bob.get(`${url}/build_for_rerun`)).body;
   expect(form).toMatchObject({ history_id: (await bob.get('/api/histories')).body[0].id });
   const secret = { action: 'make_private' };
-  expect((await ana.put(`/api/datasets/${made.outputs[0].id}/permissions`, secret)).status).toBe(200);
+  expect((await ana.put(`/api/datasets/${created.outputs[0].id}/permissions`, secret)).status).toBe(200);
   expect(await bob.get(url)).toMatchObject({ status: 403, body: { err_code: 403002 } });
   expect((await root.get(url)).status).toBe(200);
   const theirs = { history_id: history, tool_id: 'cat1', inputs: {} };
@@ -174,7 +174,7 @@ it('a job is looked at by an administrator, and by who may read what it made; it
   expect(await bob.post('/api/tools', {})).toMatchObject({ status: 400, body: { err_code: 400008 } });
 });
 
-it("a job's log is given whole or not at all", async () => {
+it('returns a job’s complete log or an error, never a truncated log', async () => {
   const { ana, input, run, core } = await withInput();
   const id = (await run({ input1: { src: 'hda', id: input } })).body.jobs[0].id;
   const { blob } = await core.blobs.put(
@@ -182,21 +182,21 @@ it("a job's log is given whole or not at all", async () => {
       yield Buffer.from('the beginning and the rest');
     })(),
   );
-  const nothing = { commandLine: '', stdout: 'the beginning', stderr: '', startedAt: 1, endedAt: 2, outputs: {} };
-  const end = (attempt: number, stdoutBlob: string) => {
-    const payload = { ...nothing, id, epoch: 0, attempt, state: 'ok', executor: 'x', exitCode: 0, stdoutBlob };
+  const baseOutcome = { commandLine: '', stdout: 'the beginning', stderr: '', startedAt: 1, endedAt: 2, outputs: {} };
+  const recordOutcome = (attempt: number, stdoutBlob: string) => {
+    const payload = { ...baseOutcome, id, epoch: 0, attempt, state: 'ok', executor: 'x', exitCode: 0, stdoutBlob };
     return core.log.append(ana.account, () => [{ type: 'job.outcome', payload }]);
   };
-  await end(1, blob);
+  await recordOutcome(1, blob);
   const stdout = await ana.get(`/api/jobs/${id}/stdout`);
   expect(stdout.text).toBe('the beginning and the rest');
   expect(Number(stdout.headers['content-length'])).toBe(26);
-  // With nodes that cannot be reached.
-  await end(2, `bafkr4i${'a'.repeat(52)}`);
+  // This log blob is not available, as if its holders were unreachable.
+  await recordOutcome(2, `bafkr4i${'a'.repeat(52)}`);
   expect((await ana.get(`/api/jobs/${id}/stdout`)).status).toBe(503);
 });
 
-it('an administrator cancels the job of another', async () => {
+it('an administrator can cancel another user’s job', async () => {
   const { input, run, jobs, user } = await withInput();
   const job = (await run({ input1: { src: 'hda', id: input } })).body.jobs[0].id;
   expect((await (await user('root', { admin: true })).delete(`/api/jobs/${job}`)).body).toBe(true);
@@ -206,22 +206,22 @@ it('an administrator cancels the job of another', async () => {
 it('a job with the same inputs is found, nested or flat', async () => {
   const { ana, input, run } = await withInput();
   const nested = { input1: { src: 'hda', id: input }, seed: { kind: 'set', value: 'asdf' }, queries: [{ n: 1 }] };
-  const made = (await run(nested)).body.jobs[0].id;
+  const created = (await run(nested)).body.jobs[0].id;
   const find = async (inputs: object) =>
     (await ana.post('/api/jobs/search', { tool_id: 'cat1', inputs })).body.map((j: { id: string }) => j.id);
-  expect(await find(nested)).toEqual([made]);
+  expect(await find(nested)).toEqual([created]);
   expect(
     await find({ 'seed|value': 'asdf', 'queries_0|n': '1', input1: { values: [{ src: 'hda', id: input }] } }),
-  ).toEqual([made]);
+  ).toEqual([created]);
   expect(await find({ 'seed|value': 'other' })).toEqual([]);
   expect((await ana.post('/api/jobs/search', { tool_id: 'wc_gnu', inputs: {} })).body).toEqual([]);
 });
 
 it('a job whose outputs are all deleted is cancelled, and a finished one is left alone', async () => {
   const { ana, input, run, jobs } = await withInput();
-  const made = (await run({ input1: { src: 'hda', id: input } })).body;
+  const created = (await run({ input1: { src: 'hda', id: input } })).body;
   await ana.delete(`/api/datasets/${input}`);
   expect(jobs.cancelled).toEqual([]);
-  await ana.delete(`/api/datasets/${made.outputs[0].id}`);
-  await vi.waitFor(() => expect(jobs.cancelled).toEqual([made.jobs[0].id]), HANG_MS);
+  await ana.delete(`/api/datasets/${created.outputs[0].id}`);
+  await vi.waitFor(() => expect(jobs.cancelled).toEqual([created.jobs[0].id]), HANG_MS);
 });

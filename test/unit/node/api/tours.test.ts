@@ -1,4 +1,4 @@
-/** Interactive tours: the node's own, and those of the administrator's folder. */
+/** Tests interactive tours, both built-in and loaded from `tours.folder`. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ steps:
     postclick: ["#activity-tools"]
 `;
 
-it('those of the node and of the folder are listed and shown, with one form for each way to write them', async () => {
+it('lists built-in and custom tours, and normalises their alternative field names', async () => {
   writeFileSync(join(folder, 'course.yml'), TOUR);
   writeFileSync(join(folder, 'broken.yaml'), 'name: [');
   writeFileSync(join(folder, 'notes.txt'), 'no tour');
@@ -56,7 +56,7 @@ it('those of the node and of the folder are listed and shown, with one form for 
   expect((await ana.get('/api/tours/broken')).status).toBe(404);
 });
 
-it('an administrator has a file read again; one that is wrong changes nothing', async () => {
+it('an administrator can reload a tour, and an invalid file changes nothing', async () => {
   const { user } = await openTestApi({ 'tours.folder': folder });
   const [ana, root] = [await user('ana'), await user('root', { admin: true })];
   writeFileSync(join(folder, 'course.yml'), TOUR);
@@ -64,9 +64,9 @@ it('an administrator has a file read again; one that is wrong changes nothing', 
   expect((await ana.get('/api/tours/course')).status).toBe(404);
   expect((await root.post('/api/tours/course', {})).body).toMatchObject({ name: 'Our course' });
   writeFileSync(join(folder, 'course.yml'), TOUR.replace('element:', 'component:'));
-  const refused = await root.post('/api/tours/course', {});
-  expect(refused.status).toBe(400);
-  expect(refused.text).toContain('steps.1.component');
+  const rejected = await root.post('/api/tours/course', {});
+  expect(rejected.status).toBe(400);
+  expect(rejected.text).toContain('steps.1.component');
   expect((await ana.get('/api/tours/course')).status).toBe(200);
   expect((await root.post('/api/tours/..%2Fcourse', {})).status).toBe(404);
 });

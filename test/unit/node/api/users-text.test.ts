@@ -1,4 +1,7 @@
-/** What the server does to keep users' text from running as script. test/e2e/users-text.test.ts tests it in a browser. */
+/**
+ * Tests how the server prevents user-supplied text from running as script. test/e2e/users-text.test.ts tests the same
+ * in a browser.
+ */
 import fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
 import { escapeActiveMarkup, unescapeActiveMarkup } from '../../../../node/formats/markup/inert-text.js';
@@ -33,7 +36,7 @@ it.each([
   expect(escapeActiveMarkup(text)).not.toContain('<');
 });
 
-it('escaping loses nothing', () => {
+it('escaping is reversible', () => {
   const texts = fc.string({ unit: fc.constantFrom('<', '&', 'lt;', 'amp;', '>', 'a') });
   const survives = (text: string) => unescapeActiveMarkup(escapeActiveMarkup(`<script>${text}`)) === `<script>${text}`;
   fc.assert(fc.property(texts, survives), { seed: 59 });
@@ -66,7 +69,7 @@ it.each([
   }
 });
 
-it('a route that sets no policy forbids inline script, also in a refusal', async () => {
+it('the default content security policy forbids inline scripts, including in error responses', async () => {
   const ada = await (await openTestApi()).user('ada');
   for (const path of ['/api/version', '/api/unknown', '/u/nobody/h/nothing']) {
     expect((await ada.get(path)).headers['content-security-policy'], path).toContain("script-src 'self';");

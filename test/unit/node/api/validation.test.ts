@@ -7,7 +7,7 @@ const item = z.object({ id: entityId, count: z.coerce.number() });
 const good = (length: number) => Array.from({ length }, (_, count) => ({ id: 'f'.repeat(16), count: String(count) }));
 
 describe('a long list in a request', () => {
-  it('is checked a slice in each turn, and comes out as the schema has it', async () => {
+  it('is validated in batches that yield to the event loop, and returns the parsed values', async () => {
     let [inTurn, most] = [0, 0];
     const turn = () => {
       inTurn = 0;
@@ -27,10 +27,15 @@ describe('a long list in a request', () => {
     [null, 'items.250 must be'],
     [{ count: 1 }, 'items.250.id is missing'],
     [{ id: 'xyz', count: 1 }, 'xyz'],
-  ])('with the item %j is refused in the words of a short one', async (bad, words) => {
+  ])('with the item %j is rejected with the same error as synchronous validation', async (bad, message) => {
     const items = [...good(250), bad, ...good(10)];
-    const atOnce = await (async () => parse(z.object({ items: z.array(item) }), { items }))().catch((error) => error);
-    expect(atOnce.message).toContain(words);
-    await expect(parseEach(item, items, 'items')).rejects.toMatchObject({ code: atOnce.code, message: atOnce.message });
+    const syncError = await (async () => parse(z.object({ items: z.array(item) }), { items }))().catch(
+      (error) => error,
+    );
+    expect(syncError.message).toContain(message);
+    await expect(parseEach(item, items, 'items')).rejects.toMatchObject({
+      code: syncError.code,
+      message: syncError.message,
+    });
   });
 });

@@ -7,7 +7,7 @@ const column_definitions = [{ name: 'dose', type: 'int', optional: false }];
 const inBase64 = (...lines: string[]) => Buffer.from(lines.join('\n')).toString('base64');
 const XLSX = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';
 
-it('uploads and sample sheets are described in a workbook, and read back from one', async () => {
+it('generates and parses workbooks for uploads and sample sheets', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
   const template = await ana.get('/api/tools/fetch/workbook?type=collection&collection_type=list:paired&filename=mine');
@@ -25,8 +25,8 @@ it('uploads and sample sheets are described in a workbook, and read back from on
     rows: [{ url: 'https://a.org/s1.txt', list_identifiers: 's1' }],
   });
   const sheet = { collection_type: 'sample_sheet', column_definitions };
-  const made = await ana.post('/api/sample_sheet_workbook', { ...sheet, prefix_values: [['https://a.org/1', 'a']] });
-  expect(made.headers['content-type'], made.text.slice(0, 200)).toBe(XLSX);
+  const created = await ana.post('/api/sample_sheet_workbook', { ...sheet, prefix_values: [['https://a.org/1', 'a']] });
+  expect(created.headers['content-type'], created.text.slice(0, 200)).toBe(XLSX);
   const content = inBase64('URI,Element identifier,dose', 'https://a.org/1,a,5');
   const parsed = await ana.post('/api/sample_sheet_workbook/parse', { ...sheet, content });
   expect(parsed.body, parsed.text).toMatchObject({
@@ -45,7 +45,7 @@ it('uploads and sample sheets are described in a workbook, and read back from on
   expect((await ana.get('/api/tools/fetch/workbook?type=nothing')).status).toBe(400);
 });
 
-it('a sheet is made for the elements of a collection, by who may read it', async () => {
+it('generates a sample sheet workbook for a collection, only for users who can read it', async () => {
   const { user } = await openTestApi();
   const [ana, ben] = [await user('ana'), await user('ben')];
   const history = (await ana.post('/api/histories', { name: 'h' })).body.id;
@@ -56,8 +56,8 @@ it('a sheet is made for the elements of a collection, by who may read it', async
     element_identifiers: [{ name: 'a', src: 'hda', id }],
   });
   const url = `/api/dataset_collections/${list.body.id}/sample_sheet_workbook`;
-  const made = await ana.post(url, { column_definitions });
-  expect(made.headers['content-type'], made.text.slice(0, 200)).toBe(XLSX);
+  const created = await ana.post(url, { column_definitions });
+  expect(created.headers['content-type'], created.text.slice(0, 200)).toBe(XLSX);
   const body = { column_definitions, content: inBase64('Element Identifier,dose', 'a,5') };
   const parsed = await ana.post(`${url}/parse`, body);
   expect(parsed.body, parsed.text).toMatchObject({

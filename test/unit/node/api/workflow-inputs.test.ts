@@ -1,4 +1,4 @@
-/** The inputs of workflows: what the run form offers, what a request may give, and how refactoring changes them. */
+/** Tests workflow inputs: options in the run form, values accepted in requests, and changes made by refactoring. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,7 +45,7 @@ async function run(path: string, request = {}): Promise<string> {
   return body.id;
 }
 
-it('offers the choices that all connected selects have, in their chosen cases and within subworkflows', async () => {
+it('offers the options common to all connected selects, following conditionals and subworkflows', async () => {
   const map = (kind: string) => ({
     tool_id: 'map',
     state: { how: { kind } },
@@ -78,7 +78,7 @@ it('offers the choices that all connected selects have, in their chosen cases an
   ]);
 });
 
-it('enforces the validators of inputs, also of a subworkflow', async () => {
+it('enforces input validators, including those of a subworkflow', async () => {
   const name = {
     type: 'text',
     optional: true,
@@ -88,11 +88,12 @@ it('enforces the validators of inputs, also of a subworkflow', async () => {
   const path = await add(
     workflow({ name, count: { type: 'int', min: 1, default: 1 } }, [{ run: inner, in: { count: 'count' } }]),
   );
-  const refusal = async (inputs: object) => (await anna.post(`${path}/invocations`, { inputs })).body.err_msg;
-  expect(await refusal({ 0: 'a1' })).toContain('Letters only');
-  expect(await refusal({ 1: 0 })).toContain('"count" is "0"');
-  const end = async (inputs: object) => (await anna.get(`/api/invocations/${await run(path, { inputs })}`)).body.state;
-  expect([await end({ 0: 'ab', 1: 5 }), await end({ 1: 6 })]).toEqual(['scheduled', 'failed']);
+  const getError = async (inputs: object) => (await anna.post(`${path}/invocations`, { inputs })).body.err_msg;
+  expect(await getError({ 0: 'a1' })).toContain('Letters only');
+  expect(await getError({ 1: 0 })).toContain('"count" is "0"');
+  const getFinalState = async (inputs: object) =>
+    (await anna.get(`/api/invocations/${await run(path, { inputs })}`)).body.state;
+  expect([await getFinalState({ 0: 'ab', 1: 5 }), await getFinalState({ 1: 6 })]).toEqual(['scheduled', 'failed']);
 });
 
 it.each([
@@ -100,7 +101,7 @@ it.each([
   { parameters: { 0: 7 } },
   { parameters: { 1: { seed: 1 } } },
   { inputs: { 0: 7 } },
-])('refuses %j, which no step would take', async (request) => {
+])('rejects %j, which matches no step input', async (request) => {
   const path = await add(workflow({}, [{ tool_id: 'map' }, { type: 'pause' }]));
   expect((await anna.post(`${path}/invocations`, request)).status).toBe(400);
 });
@@ -141,7 +142,7 @@ it('fails an invocation whose input cannot be fetched', async () => {
   );
 });
 
-it('makes a page of the report, and lists steps with the states of their jobs', async () => {
+it('creates a page from the report, and lists steps with their job states', async () => {
   const id = await run(
     await add(workflow({}, { map: { tool_id: 'map' } }, { label: 'Mapping', outputs: { mapped: 'map/out' } })),
   );
@@ -160,15 +161,19 @@ it('shows the collection type of a mapped subworkflow output, and saves what the
     { map: { tool_id: 'map', in: { reads: 'pairs' } } },
     { outputs: { mapped: 'map/out' } },
   );
-  const kept = { in: { reads: { default: file('a') } }, tool_shed_repository: { changeset_revision: 'abc' } };
-  const path = await add(workflow({}, [{ run: inner }, { tool_id: 'map', ...kept }], { release: '1.2' }));
+  const preserved = { in: { reads: { default: file('a') } }, tool_shed_repository: { changeset_revision: 'abc' } };
+  const path = await add(workflow({}, [{ run: inner }, { tool_id: 'map', ...preserved }], { release: '1.2' }));
   const { body } = await anna.get(`${path}/download?style=editor`);
   expect(body.steps).toMatchObject({ 0: { outputs: [{ collection_type: 'list:paired' }] } });
   await anna.put(path, { workflow: body });
-  expect((await anna.get(`${path}/download`)).body).toMatchObject({ version: 1, release: '1.2', steps: { 1: kept } });
+  expect((await anna.get(`${path}/download`)).body).toMatchObject({
+    version: 1,
+    release: '1.2',
+    steps: { 1: preserved },
+  });
 });
 
-it('names everything that an upgrade changes', async () => {
+it('reports every change that an upgrade makes', async () => {
   const old = { tool_id: 'map', tool_version: '1', state: { gone: 3, how: { kind: 'slow' } }, in: { mates: 'reads' } };
   const path = await add(workflow({ reads: 'data' }, { old }, { outputs: { log: 'old/log' } }));
   const adjusted = ['how|kind', 'seed', 'how|genome', 'gone'].map((name) => ({

@@ -1,4 +1,4 @@
-/** Workflows by the API, as Galaxy's editor, its lists and BioBlend use it: made, opened, drawn, saved, shared, refused. */
+/** Tests the workflow API as Galaxy's editor, workflow lists and BioBlend use it. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -21,16 +21,16 @@ const SHED = 'toolshed.g2.bx.psu.edu/repos/someone/join/join';
 let folder: string;
 let user: TestUser;
 let other: TestUser;
-let visitor: TestUser;
-/** Speaks as Dockstore does. */
+let anonymous: TestUser;
+/** A fake TRS registry that responds like Dockstore. */
 let registry: Server;
-const asked: string[] = [];
+const registryRequests: string[] = [];
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'galaxy-workflows-'));
   writeFileSync(join(folder, 'join.xml'), TOOL);
   registry = createServer((request, response) => {
-    asked.push(request.url ?? '');
+    registryRequests.push(request.url ?? '');
     const isFile = request.url?.endsWith('/GALAXY/descriptor');
     const answer = isFile
       ? { type: 'GALAXY', content: JSON.stringify(FILE) }
@@ -43,7 +43,7 @@ beforeAll(async () => {
     'uploads.privateHosts': ['127.0.0.1'],
     'workflows.registries': [{ id: 'shelf.example', label: 'Shelf', api: `${address}/api`, link: address }],
   });
-  [user, other, visitor] = [await api.user('writer'), await api.user('other'), api.anonymous];
+  [user, other, anonymous] = [await api.user('writer'), await api.user('other'), api.anonymous];
 });
 afterAll(async () => {
   registry.close();
@@ -78,27 +78,27 @@ const FILE = {
 const add = async (fields: object = {}) =>
   (await user.post('/api/workflows', { workflow: { ...FILE, ...fields } })).body;
 
-it('takes a file, lists it, shows it and gives it back', async () => {
-  const made = await add();
-  expect(made).toMatchObject({ name: 'Joined', owner: 'writer', number_of_steps: 2, published: false });
-  expect((await user.get('/api/workflows')).body.map(({ id }) => id)).toContain(made.id);
-  expect((await user.get('/api/workflows?search=name:joi tag:join')).body.map(({ id }) => id)).toContain(made.id);
+it('imports, lists, shows and downloads a workflow', async () => {
+  const created = await add();
+  expect(created).toMatchObject({ name: 'Joined', owner: 'writer', number_of_steps: 2, published: false });
+  expect((await user.get('/api/workflows')).body.map(({ id }) => id)).toContain(created.id);
+  expect((await user.get('/api/workflows?search=name:joi tag:join')).body.map(({ id }) => id)).toContain(created.id);
   expect((await user.get('/api/workflows?search=elsewhere')).body).toEqual([]);
-  const { body: whole } = await user.get(`/api/workflows/${made.id}`);
+  const { body: whole } = await user.get(`/api/workflows/${created.id}`);
   expect(whole).toMatchObject({
     annotation: 'Two files in one',
     inputs: { '0': { label: 'One' } },
     steps: { '1': { tool_id: `${SHED}/1.0`, input_steps: { first: { source_step: 0, step_output: 'output' } } } },
     version: 0,
   });
-  const { body: file } = await user.get(`/api/workflows/${made.id}/download`);
+  const { body: file } = await user.get(`/api/workflows/${created.id}/download`);
   expect(file).toMatchObject({ a_galaxy_workflow: 'true', license: 'MIT', steps: { '1': { tool_version: '1.0' } } });
-  expect((await user.get(`/api/workflows/download/${made.id}`)).body).toEqual(file);
-  const saved = await user.get(`/api/workflows/${made.id}/download?format=json-download`);
+  expect((await user.get(`/api/workflows/download/${created.id}`)).body).toEqual(file);
+  const saved = await user.get(`/api/workflows/${created.id}/download?format=json-download`);
   expect(saved.headers['content-disposition']).toContain('Galaxy-Workflow-Joined.ga');
 });
 
-it('opens in the editor with the forms of its steps, and says that another version of a tool is used', async () => {
+it('returns the editor view with step forms, and reports a substituted tool version', async () => {
   const { id } = await add();
   const { body } = await user.get(`/api/workflows/${id}/download?style=editor`);
   expect(body).toMatchObject({
@@ -120,7 +120,7 @@ it('opens in the editor with the forms of its steps, and says that another versi
   });
 });
 
-it('draws a step: a tool by what was filled in, an input by what it accepts', async () => {
+it('build_module describes tool and input steps from their form values', async () => {
   const build = async (body: object) => (await user.post('/api/workflows/build_module', body)).body;
   expect(await build({ type: 'tool', content_id: 'join', name: 'Join' })).toMatchObject({
     content_id: 'join',
@@ -167,9 +167,9 @@ it('draws a step: a tool by what was filled in, an input by what it accepts', as
   expect(await build({ type: 'tool', content_id: 'gone' })).toMatchObject({ errors: 'Tool is not installed' });
 });
 
-it('saves what the editor sends as another version, workflows in it by their id', async () => {
+it('saves editor changes as a new version, with subworkflows referenced by id', async () => {
   const inner = await add({ name: 'Inner' });
-  const { body: made } = await user.request('PUT', '/workflow/create', {
+  const { body: created } = await user.request('PUT', '/workflow/create', {
     workflow_name: 'New',
     workflow_annotation: '',
   });
@@ -194,21 +194,21 @@ it('saves what the editor sends as another version, workflows in it by their id'
     },
   };
   const put = (body: object) =>
-    user.put(`/api/workflows/${made.id}`, { workflow: { name: 'New', ...body }, from_tool_form: true });
+    user.put(`/api/workflows/${created.id}`, { workflow: { name: 'New', ...body }, from_tool_form: true });
   expect((await put({ steps })).body).toMatchObject({ version: 1, number_of_steps: 2 });
-  const { body: editor } = await user.get(`/api/workflows/${made.id}/download?style=editor`);
+  const { body: editor } = await user.get(`/api/workflows/${created.id}/download?style=editor`);
   expect(editor).toMatchObject({ steps: { '1': { content_id: inner.id, name: 'Inner', errors: null } } });
-  // As it was opened, it can be saved.
+  // The editor view can be sent back unchanged to save it.
   expect((await put({ ...editor, name: 'Renamed' })).body).toMatchObject({ version: 2, name: 'Renamed' });
-  expect((await user.get(`/api/workflows/${made.id}/versions`)).body).toMatchObject([
+  expect((await user.get(`/api/workflows/${created.id}/versions`)).body).toMatchObject([
     { version: 0, steps: 0 },
     { version: 1, steps: 2 },
     { version: 2, steps: 2 },
   ]);
-  expect((await user.get(`/api/workflows/${made.id}?version=0`)).body).toMatchObject({ number_of_steps: 0 });
+  expect((await user.get(`/api/workflows/${created.id}?version=0`)).body).toMatchObject({ number_of_steps: 0 });
 });
 
-it('shows a workflow that is only a step of another by its own UUID, as the page of its run asks for it', async () => {
+it('returns an embedded subworkflow by its UUID, as the invocation page requests it', async () => {
   const uuid = '5f1f6d0e-8d3c-4a57-9a8e-0c5a4ce3b001';
   const subworkflow = { ...FILE, name: 'Within', uuid };
   await add({ name: 'Around', steps: [{ type: 'subworkflow', subworkflow }] });
@@ -219,7 +219,7 @@ it('shows a workflow that is only a step of another by its own UUID, as the page
   expect((await other.get(`/api/workflows/${uuid}`)).status).toBe(404);
 });
 
-it('changes what it is called, stands in the tool panel, goes and comes back', async () => {
+it('renames a workflow, adds it to the tool panel, deletes it and undeletes it', async () => {
   const { id } = await add();
   const change = { name: 'Other', tags: ['name:a'], show_in_tool_panel: true, annotation: 'B' };
   expect((await user.put(`/api/workflows/${id}`, { ...change, tags: ['#a'] })).body).toMatchObject(change);
@@ -230,7 +230,7 @@ it('changes what it is called, stands in the tool panel, goes and comes back', a
   });
   expect((await user.put(`/api/workflows/${id}`, {})).status).toBe(400);
   expect((await user.put(`/api/workflows/${id}`, { name: ' ' })).status).toBe(400);
-  // Another name is another version, and the earlier keeps its own.
+  // Renaming creates a new version, and the earlier version retains its name.
   expect((await user.get(`/api/workflows/${id}`)).body).toMatchObject({ name: 'Other', version: 1 });
   expect((await user.get(`/api/workflows/${id}?version=0`)).body).toMatchObject({ name: 'Joined', version: 0 });
   expect((await user.delete(`/api/workflows/${id}`)).status).toBe(204);
@@ -241,28 +241,31 @@ it('changes what it is called, stands in the tool panel, goes and comes back', a
   expect((await user.get('/api/workflows')).body.map((one) => one.id)).toContain(id);
 });
 
-it('is read by others only when its owner shows it, and then they take a copy', async () => {
+it('other users can read and copy a workflow only after it is published', async () => {
   const { id } = await add({ name: 'Mine' });
-  for (const answer of [
+  for (const response of [
     await other.get(`/api/workflows/${id}`),
     await other.get(`/api/workflows/${id}/download`),
     await other.get(`/api/workflows/${id}/versions`),
     await other.put(`/api/workflows/${id}`, { name: 'Theirs' }),
     await other.delete(`/api/workflows/${id}`),
     await other.post('/api/workflows', { shared_workflow_id: id }),
-    await visitor.get(`/api/workflows/${id}`),
+    await anonymous.get(`/api/workflows/${id}`),
   ]) {
-    expect(answer.status).toBe(403);
+    expect(response.status).toBe(403);
   }
   expect((await user.put(`/api/workflows/${id}/publish`)).body).toMatchObject({ published: true, importable: true });
   expect((await other.get('/api/workflows?show_published=true')).body.map((one) => one.id)).toEqual([id]);
-  expect((await visitor.get('/u/writer/w/mine/json')).body).toMatchObject({ a_galaxy_workflow: 'true', name: 'Mine' });
+  expect((await anonymous.get('/u/writer/w/mine/json')).body).toMatchObject({
+    a_galaxy_workflow: 'true',
+    name: 'Mine',
+  });
   const { body: copy } = await other.post('/api/workflows', { shared_workflow_id: id });
   expect(copy).toMatchObject({ name: 'imported: Mine', owner: 'other', published: false });
   expect((await other.put(`/api/workflows/${id}`, { name: 'Theirs' })).status).toBe(403);
 });
 
-it('comes in the order that is asked for, a page at a time', async () => {
+it('sorts and pages the workflow list', async () => {
   for (const name of ['Page b', 'Page a', 'Page c']) await add({ name });
   const names = async (query: string) => {
     const { body, headers } = await user.get(`/api/workflows?search=page&${query}`);
@@ -273,10 +276,10 @@ it('comes in the order that is asked for, a page at a time', async () => {
   expect(await names('limit=1')).toEqual([3, 'Page c']);
 });
 
-it('names what is missing or wrong', async () => {
+it('reports missing tools and invalid workflows', async () => {
   const tool = { type: 'tool', tool_id: 'gone', tool_version: '3', tool_state: '{}' };
-  const { body: made } = await user.post('/api/workflows', { workflow: { name: 'Gone', steps: [tool] } });
-  // What an administrator has to install, as Galaxy groups it; a tool without an address is in no Tool Shed.
+  const { body: created } = await user.post('/api/workflows', { workflow: { name: 'Gone', steps: [tool] } });
+  // Missing tools are grouped by repository, as in Galaxy. A tool without a Tool Shed id is omitted.
   const cut = (name: string) => ({ ...tool, tool_id: `shed.example.org/repos/ann/cutters/${name}/3` });
   await user.post('/api/workflows', { workflow: { name: 'Gone 2', steps: [cut('cut'), cut('trim'), tool] } });
   await user.post('/api/workflows', { workflow: { name: 'Gone 3', steps: [cut('cut')] } });
@@ -287,18 +290,18 @@ it('names what is missing or wrong', async () => {
       workflows: ['Gone 2', 'Gone 3'],
     },
   ]);
-  expect((await user.get(`/api/workflows/${made.id}/download?style=run`)).body.err_msg).toMatch(
-    /not installed here: gone/,
+  expect((await user.get(`/api/workflows/${created.id}/download?style=run`)).body.err_msg).toMatch(
+    /not installed on this node: gone/,
   );
-  const circle = { ...tool, label: 'Round', input_connections: { x: { id: 0, output_name: 'y' } } };
-  const refused = await user.post('/api/workflows', { workflow: { name: 'C', steps: [circle] } });
-  expect([refused.status, refused.body.err_msg]).toEqual([400, expect.stringMatching(/step 1 \("Round"\).*a circle/)]);
+  const cyclicStep = { ...tool, label: 'Round', input_connections: { x: { id: 0, output_name: 'y' } } };
+  const rejected = await user.post('/api/workflows', { workflow: { name: 'C', steps: [cyclicStep] } });
+  expect([rejected.status, rejected.body.err_msg]).toEqual([400, expect.stringMatching(/step 1 \("Round"\).*a cycle/)]);
   expect((await user.post('/api/workflows', {})).body.err_msg).toMatch(/workflow is missing/);
   const link = await user.post('/api/workflows', { archive_source: 'http://10.0.0.1/x.ga' });
   expect([link.status, link.body.err_msg]).toEqual([400, expect.stringMatching(/10\.0\.0\.1/)]);
 });
 
-it('gives the form that starts it: what to choose, and what is asked for', async () => {
+it('returns the run form with the workflow’s inputs and steps', async () => {
   const { id } = await add({
     steps: {
       ...FILE.steps,
@@ -325,24 +328,26 @@ it('gives the form that starts it: what to choose, and what is asked for', async
   });
 });
 
-it('is imported by its address in a registry, and says which tools are missing', async () => {
+it('imports a workflow from a TRS registry and reports missing tool versions', async () => {
   const tool = '#workflow/github.com/someone/joined/main';
   expect((await user.get('/api/trs_consume/servers')).body).toMatchObject([{ id: 'shelf.example', label: 'Shelf' }]);
   const coded = Buffer.from(tool).toString('base64');
   const about = await user.get(`/api/trs_consume/shelf.example/tools/${coded}?tool_id_b64_encoded=true`);
   expect(about.body).toMatchObject({ versions: [{ id: 'v1' }] });
-  const wish = { archive_source: 'trs_tool', trs_server: 'shelf.example', trs_tool_id: tool, trs_version_id: 'v1' };
-  const { body: made } = await user.post('/api/workflows', wish);
-  const version = 'version 1.1 is used, because version 1.0 is not installed here';
-  expect(made).toMatchObject({ status: 'success', message: expect.stringMatching(`Joined.*${version}`) });
-  expect(asked.at(-1)).toBe(`/api/ga4gh/trs/v2/tools/${encodeURIComponent(tool)}/versions/v1/GALAXY/descriptor`);
-  expect((await user.get(`/api/workflows/${made.id}`)).body).toMatchObject({
+  const payload = { archive_source: 'trs_tool', trs_server: 'shelf.example', trs_tool_id: tool, trs_version_id: 'v1' };
+  const { body: created } = await user.post('/api/workflows', payload);
+  const version = 'version 1.1 is used, because version 1.0 is not installed on this node';
+  expect(created).toMatchObject({ status: 'success', message: expect.stringMatching(`Joined.*${version}`) });
+  expect(registryRequests.at(-1)).toBe(
+    `/api/ga4gh/trs/v2/tools/${encodeURIComponent(tool)}/versions/v1/GALAXY/descriptor`,
+  );
+  expect((await user.get(`/api/workflows/${created.id}`)).body).toMatchObject({
     source_metadata: { trs_server: 'shelf.example', trs_tool_id: tool, trs_version_id: 'v1' },
   });
-  expect((await user.post('/api/workflows', { ...wish, trs_server: 'other' })).status).toBe(404);
+  expect((await user.post('/api/workflows', { ...payload, trs_server: 'other' })).status).toBe(404);
 });
 
-it('is changed by what is meant: upgrades, labels, connections', async () => {
+it('applies refactoring actions for upgrades, labels and connections', async () => {
   const { id } = await add();
   const refactor = async (actions: object[], more: object = {}) =>
     (await user.put(`/api/workflows/${id}/refactor`, { actions, ...more })).body;
@@ -371,7 +376,7 @@ it('is changed by what is meant: upgrades, labels, connections', async () => {
   ).toBe(404);
 });
 
-it('has tags that are set one by one, and counts of how often it was run', async () => {
+it('adds tags individually and returns invocation counts', async () => {
   const { id } = await add();
   await user.post(`/api/workflows/${id}/tags/group`, { value: 'a' });
   expect((await user.get(`/api/workflows/${id}`)).body.tags).toEqual(['name:join', 'group:a']);
@@ -379,7 +384,7 @@ it('has tags that are set one by one, and counts of how often it was run', async
   expect((await user.get(`/api/workflows/${id}/counts`)).body).toEqual({});
 });
 
-it('comes out of a history: data that was there is an input, jobs are steps, connected as they were', async () => {
+it('extracts a workflow from a history, with datasets as inputs and jobs as connected steps', async () => {
   const { body: history } = await user.post('/api/histories', { name: 'Done' });
   const { body: pasted } = await user.paste(history.id, 'one');
   const dataset = { src: 'hda', id: pasted.outputs[0].id };
@@ -387,13 +392,13 @@ it('comes out of a history: data that was there is an input, jobs are steps, con
     (await user.post('/api/tools', { tool_id: 'join', history_id: history.id, inputs: { first } })).body;
   const one = await run(dataset);
   const two = await run({ src: 'hda', id: one.outputs[0].id });
-  const { body: made } = await user.post('/api/workflows', {
+  const { body: created } = await user.post('/api/workflows', {
     from_history_id: history.id,
     workflow_name: 'Extracted',
     job_ids: [two.jobs[0].id, one.jobs[0].id],
     dataset_ids: [1],
   });
-  expect((await user.get(`/api/workflows/${made.id}`)).body).toMatchObject({
+  expect((await user.get(`/api/workflows/${created.id}`)).body).toMatchObject({
     name: 'Extracted',
     steps: {
       '0': { type: 'data_input' },
@@ -414,7 +419,7 @@ it('comes out of a history: data that was there is an input, jobs are steps, con
     { step_type: 'tool', id: one.jobs[0].id, tool_name: 'Join', checked: true, outputs: [{ hid: 2 }] },
     { step_type: 'tool', id: two.jobs[0].id },
   ]);
-  // Who names all that is in the history as inputs gets the steps all the same.
+  // The selected job still becomes a step when its output is also selected as an input.
   const numbered = { workflow_name: 'All', job_ids: [one.jobs[0].id], dataset_hids: [1, 2], dataset_names: ['Reads'] };
   const { body: all } = await user.post(`/api/histories/${history.id}/extract_workflow`, numbered);
   expect(await types(all.id)).toEqual(['data_input', 'data_input', 'tool']);
@@ -436,10 +441,10 @@ it('comes out of a history: data that was there is an input, jobs are steps, con
       'content-type': 'application/x-www-form-urlencoded',
     });
   const input = dataset.id;
-  const wish = { history_id: history.id, workflow_name: 'By page', hda_ids: input, [`name|${input}`]: 'My reads' };
-  expect((await send(user, wish)).text).toContain('Choose at least one step');
-  const made2 = await send(user, { ...wish, job_ids: one.jobs[0].id });
-  const [, id = ''] = /workflows\/edit\?id=(\w+)/.exec(made2.text) ?? [];
+  const payload = { history_id: history.id, workflow_name: 'By page', hda_ids: input, [`name|${input}`]: 'My reads' };
+  expect((await send(user, payload)).text).toContain('Choose at least one step');
+  const extracted = await send(user, { ...payload, job_ids: one.jobs[0].id });
+  const [, id = ''] = /workflows\/edit\?id=(\w+)/.exec(extracted.text) ?? [];
   expect((await user.get(`/api/workflows/${id}`)).body).toMatchObject({ inputs: { '0': { label: 'My reads' } } });
-  expect((await send(other, { ...wish, job_ids: one.jobs[0].id })).status).toBeGreaterThanOrEqual(400);
+  expect((await send(other, { ...payload, job_ids: one.jobs[0].id })).status).toBeGreaterThanOrEqual(400);
 });

@@ -1,4 +1,4 @@
-/** The script that loads the page anew once its visitor is signed in, in as much of a browser as it touches. */
+/** Tests `signed-in.js`, which reloads the page after the user signs in, in a minimal fake browser. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
@@ -13,7 +13,7 @@ it.each([
   ['/user/change_password', 400, []],
   ['/api/users/current', 200, []],
   ['https://other.example/user/change_password', 200, []],
-])('%s, answered with %i, leads to %j', (url, status, expected) => {
+])('a request to %s with status %i navigates to %j', (url, status, expected) => {
   const opened: string[] = [];
   class Xhr {
     status = status;

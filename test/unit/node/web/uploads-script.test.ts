@@ -1,4 +1,4 @@
-/** The script that says why an upload does not go on, in as much of a browser as it touches. */
+/** Tests `uploads.js`, which shows why an upload is not progressing, in a minimal fake browser. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
@@ -59,11 +59,11 @@ function openPage() {
   return { shown, call };
 }
 
-it('a refused upload says why, once, until it goes on', () => {
+it('shows one banner with the reason for a rejected upload, until the upload continues', () => {
   const { shown, call } = openPage();
   call('POST', UPLOADS, 507, full);
   expect(shown.map(({ text }) => text)).toEqual([
-    'Your upload was refused. The disk of this node is too full. This page goes on trying until it is reloaded.',
+    'Your upload was rejected. The disk of this node is too full. This page keeps retrying until you reload it.',
   ]);
   call('POST', UPLOADS, 507, full);
   expect(shown).toHaveLength(1);
@@ -71,19 +71,19 @@ it('a refused upload says why, once, until it goes on', () => {
   expect(shown).toEqual([]);
 });
 
-it('it can be closed', () => {
+it('the banner can be closed', () => {
   const { shown, call } = openPage();
   call('PATCH', `${UPLOADS}abc`, 413, full);
   shown[0]?.close?.();
   expect(shown).toEqual([]);
 });
 
-it('what is usual in the protocol, and other calls, say nothing; what is not understood says that', () => {
+it('ignores routine TUS errors and other requests, and shows a fallback for an unreadable response', () => {
   const { shown, call } = openPage();
   for (const status of [403, 404, 409, 410]) call('HEAD', `${UPLOADS}abc`, status, full);
   call('GET', '/api/histories', 500, full);
   call('POST', `https://other.example${UPLOADS}`, 507, full);
   expect(shown).toEqual([]);
   call('POST', UPLOADS, 502, '<html>');
-  expect(shown[0]?.text).toContain('The node did not say why.');
+  expect(shown[0]?.text).toContain('The node gave no reason.');
 });

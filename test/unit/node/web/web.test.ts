@@ -10,22 +10,22 @@ const ada = { email: 'ada@example.org', username: 'ada', password: 'correct hors
 const NAME = '</title><script>alert("x")</script>\u2028';
 
 let client: string;
-let door: Door;
+let fixture: Door;
 
 beforeAll(async () => {
   client = await makeClientFolder(await mkdtemp(join(tmpdir(), 'galaxy-client-')));
-  door = await openDoor({ clientFolder: client, options: { name: NAME } });
+  fixture = await openDoor({ clientFolder: client, options: { name: NAME } });
 });
 afterAll(async () => {
-  await door.close();
+  await fixture.close();
   await rm(client, { recursive: true, force: true });
 });
 
 const page = (url: string, headers: Record<string, string> = {}) =>
-  door.inject({ method: 'GET', url, headers: { accept: 'text/html', ...headers } });
+  fixture.inject({ method: 'GET', url, headers: { accept: 'text/html', ...headers } });
 
 describe('the client’s page', () => {
-  it('sends whoever has not signed in to the sign-in page, and back afterwards', async () => {
+  it('redirects signed-out users to the sign-in page with a return path', async () => {
     const root = await page('/');
     expect([root.statusCode, root.headers.location]).toEqual([302, '/login/start']);
     const deep = await page('/histories/list?a=1');
@@ -36,27 +36,27 @@ describe('the client’s page', () => {
     }
   });
 
-  it('is the same for every route once she has signed in', async () => {
-    const browser = door.browser();
+  it('is served for every route once the user has signed in', async () => {
+    const browser = fixture.browser();
     await browser.signUp(ada);
     for (const url of ['/', '/?tool_id=cat1', '/histories/list', '/workflows/list', '/user']) {
-      const answer = await browser.get(url);
-      expect([url, answer.statusCode]).toEqual([url, 200]);
-      expect(answer.body).toContain('<script src="/static/dist/analysis.bundled.js?v=25.1.2">');
-      expect(answer.body).toContain('"username":"ada"');
-      expect(answer.headers['cache-control']).toBe('no-store');
-      expect(answer.headers['content-security-policy']).toContain("frame-ancestors 'self'");
-      expect(answer.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval' 'sha256-[^']+';/);
-      expect(answer.headers['x-content-type-options']).toBe('nosniff');
+      const response = await browser.get(url);
+      expect([url, response.statusCode]).toEqual([url, 200]);
+      expect(response.body).toContain('<script src="/static/dist/analysis.bundled.js?v=25.1.2">');
+      expect(response.body).toContain('"username":"ada"');
+      expect(response.headers['cache-control']).toBe('no-store');
+      expect(response.headers['content-security-policy']).toContain("frame-ancestors 'self'");
+      expect(response.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval' 'sha256-[^']+';/);
+      expect(response.headers['x-content-type-options']).toBe('nosniff');
     }
   });
 
-  it('is not the answer to a program that asks for something unknown', async () => {
-    const answer = await page('/datasets/unknown', { accept: 'application/json, text/plain, */*' });
-    expect([answer.statusCode, answer.json().err_code]).toEqual([404, 404001]);
+  it('is not served for a JSON request to an unknown path', async () => {
+    const response = await page('/datasets/unknown', { accept: 'application/json, text/plain, */*' });
+    expect([response.statusCode, response.json().err_code]).toEqual([404, 404001]);
   });
 
-  it('nothing in a name or a configuration can end its script or its title', async () => {
+  it('escapes the node name and configuration in its title and inline script', async () => {
     const { body } = await page('/login/start');
     expect(body).not.toContain('<script>alert');
     expect(body).toContain('&lt;/title&gt;&lt;script&gt;');
@@ -65,20 +65,20 @@ describe('the client’s page', () => {
     expect(JSON.parse(script).options.config.brand).toBe(NAME);
   });
 
-  it('loads further scripts before Galaxy’s', () => {
+  it('loads additional scripts before Galaxy’s', () => {
     const html = renderClientPage({ title: 'x', options: {}, scripts: ['/static/node/follow.js'] });
     expect(html.indexOf('follow.js')).toBeGreaterThan(0);
     expect(html.indexOf('follow.js')).toBeLessThan(html.indexOf('libs.bundled.js'));
   });
 
-  it('embedded JSON reads as what it was', () => {
+  it('embeds JSON in an escaped form that parses to the original value', () => {
     const value = { a: '</script><!--', b: 'x & y', c: '\u2028\u2029', d: '"\\' };
     const text = embedJson(value);
     expect(text).not.toMatch(/[<>&\u2028\u2029]/);
     expect(JSON.parse(text)).toEqual(value);
   });
 
-  it('welcome is a page of its own, because the client frames it', async () => {
+  it('is separate from the welcome page, which the client shows in a frame', async () => {
     for (const url of ['/welcome', '/static/welcome.html']) {
       const { body, statusCode } = await page(url);
       expect(statusCode).toBe(200);
@@ -89,13 +89,13 @@ describe('the client’s page', () => {
   });
 });
 
-describe('while the client is not here', () => {
-  it('a plain page says so, tries again by itself, and the API works', async () => {
+describe('while the web client is not installed', () => {
+  it('serves a self-refreshing notice, and the API works', async () => {
     const without = await openDoor();
-    const answer = await without.inject({ method: 'GET', url: '/', headers: { accept: 'text/html' } });
-    expect([answer.statusCode, answer.headers['retry-after']]).toEqual([503, '5']);
-    expect(answer.body).toContain('<meta http-equiv="refresh" content="5">');
-    expect(answer.body).toMatch(/web interface is not installed yet/);
+    const response = await without.inject({ method: 'GET', url: '/', headers: { accept: 'text/html' } });
+    expect([response.statusCode, response.headers['retry-after']]).toEqual([503, '5']);
+    expect(response.body).toContain('<meta http-equiv="refresh" content="5">');
+    expect(response.body).toMatch(/web interface is not installed yet/);
     expect((await without.inject({ method: 'GET', url: '/static/dist/base.css' })).json().err_code).toBe(404001);
     expect((await without.inject({ method: 'GET', url: '/api/version' })).statusCode).toBe(200);
     await without.close();
@@ -103,7 +103,7 @@ describe('while the client is not here', () => {
 });
 
 describe('the client’s files', () => {
-  it('are kept for ever when their name says their content or version, else asked again by ETag', async () => {
+  it('are cached as immutable if the URL has a hash or version, and otherwise revalidated by ETag', async () => {
     const picture = await page('/static/dist/00950d3d0eabc9b79c13.png');
     expect(picture.headers['cache-control']).toBe('public, max-age=31536000, immutable');
     expect((await page('/static/dist/base.css?v=25.1.2')).headers['cache-control']).toMatch(/immutable/);
@@ -125,15 +125,15 @@ describe('the client’s files', () => {
     '/static/dist/',
     '/static/dist/absent.js',
     '/static/absent.js',
-  ])('%s gives nothing', async (url) => {
-    const answer = await page(url);
-    expect(answer.statusCode).toBeGreaterThanOrEqual(400);
-    expect(answer.body).not.toContain('outside of dist');
-    expect(answer.json()).toHaveProperty('err_code');
+  ])('do not include %s', async (url) => {
+    const response = await page(url);
+    expect(response.statusCode).toBeGreaterThanOrEqual(400);
+    expect(response.body).not.toContain('outside of dist');
+    expect(response.json()).toHaveProperty('err_code');
   });
 
-  it('do not look at the session', async () => {
-    const browser = door.browser();
+  it('are served without checking the session', async () => {
+    const browser = fixture.browser();
     browser.cookies.set('galaxysession', 'nonsense');
     expect((await browser.get('/static/dist/base.css')).cookies).toEqual([]);
     expect((await browser.get('/favicon.ico')).headers['content-type']).toBe('image/svg+xml');

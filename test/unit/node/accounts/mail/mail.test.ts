@@ -1,4 +1,7 @@
-/** E-mail of the node: what is promised is on disk until a server has taken it, and nothing goes in the clear unasked. */
+/**
+ * Tests outgoing e-mail: queued messages stay on disk until a server accepts them, and are sent unencrypted only if so
+ * configured.
+ */
 import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,23 +42,23 @@ const options = (change: Partial<NodeOptions>): NodeOptions => ({
   'mail.from': 'galaxy@institute.example',
   ...change,
 });
-const letter = (id = 'one'): MailMessage => ({
+const message = (id = 'one'): MailMessage => ({
   ...{ id, to: 'ada@example.org', subject: 'Grüße\r\nBcc: eve@example.org', text: 'your jobs ended' },
   until: clock.now() + 86_400_000,
 });
-const begin = async (carrier: MailTransport | undefined) => {
-  mail = new Mail({ store, clock, log: silentLogger, carrier });
+const startMail = async (transport: MailTransport | undefined) => {
+  mail = new Mail({ store, clock, log: silentLogger, carrier: transport });
   await mail.start();
   return mail;
 };
 
-it('is given to the server with the password of a file, and its subject stays one line', async () => {
+it('authenticates with the password from a file, and prevents header injection through the subject', async () => {
   const passwordFile = join(tmpdir(), `galaxy-mail-password-${process.pid}`);
   await writeFile(passwordFile, 'correct horse\n');
-  const carrier = await createMailTransport(options({ 'mail.user': 'node', 'mail.passwordFile': passwordFile }));
+  const transport = await createMailTransport(options({ 'mail.user': 'node', 'mail.passwordFile': passwordFile }));
   await rm(passwordFile);
-  const sender = await begin(carrier);
-  await sender.send(letter());
+  const sender = await startMail(transport);
+  await sender.send(message());
   await server.received(1);
   expect(server.letters[0]?.to).toEqual(['ada@example.org']);
   expect(server.letters[0]?.text).toContain('your jobs ended');
@@ -63,65 +66,65 @@ it('is given to the server with the password of a file, and its subject stays on
   expect(server.said).toContain(`AUTH PLAIN ${Buffer.from('\0node\0correct horse').toString('base64')}`);
 });
 
-it('is named anew when it is about the same again, so that no mailbox takes it for the first', async () => {
-  const carrier = await createMailTransport(options({}));
-  const first = letter();
-  for (const until of [first.until, first.until, first.until + 1]) await carrier?.carry({ ...first, until });
+it('reuses the Message-ID for a retry, but not for a later message with the same id', async () => {
+  const transport = await createMailTransport(options({}));
+  const first = message();
+  for (const until of [first.until, first.until, first.until + 1]) await transport?.carry({ ...first, until });
   const names = server.letters.map(({ text }) => /^Message-ID: (.+)$/im.exec(text)?.[1]?.trim());
   expect([names[0], new Set(names).size]).toEqual([names[1], 2]);
 });
 
-it('is not sent at all where encryption is wanted and the server has none', async () => {
-  const carrier = await createMailTransport(
+it('sends nothing if STARTTLS is required and the server does not support it', async () => {
+  const transport = await createMailTransport(
     options({ 'mail.security': 'starttls', 'mail.user': 'node', 'mail.password': 'x' }),
   );
-  await expect(carrier?.carry(letter())).rejects.toThrow();
+  await expect(transport?.carry(message())).rejects.toThrow();
   expect(server.said.filter((line) => /^(AUTH|MAIL)/.test(line))).toEqual([]);
 });
 
-it('waits on disk while the server does not take it, also over a restart', async () => {
+it('retains a deferred message on disk and sends it after a restart', async () => {
   server.refuse = '451 later';
-  const carrier = await createMailTransport(options({}));
+  const transport = await createMailTransport(options({}));
   let tried: () => void = () => {};
   const first = new Promise<void>((resolve) => {
     tried = resolve;
   });
-  const before = await begin({
-    carry: (one) => (carrier as MailTransport).carry(one).finally(() => tried()),
+  const before = await startMail({
+    carry: (one) => (transport as MailTransport).carry(one).finally(() => tried()),
   });
-  await before.send(letter());
+  await before.send(message());
   await first;
   await before.stop();
   expect(server.letters).toEqual([]);
   server.refuse = undefined;
-  await begin(carrier);
+  await startMail(transport);
   await server.received(1);
 });
 
-it('is given up when the server refuses it for good', async () => {
+it('gives up on a message that the server rejects permanently', async () => {
   server.refuse = '550 nobody here';
-  const carrier = await createMailTransport(options({}));
-  expect(await carrier?.carry(letter())).toBe('refused');
+  const transport = await createMailTransport(options({}));
+  expect(await transport?.carry(message())).toBe('refused');
 });
 
-it('is refused beyond a number that waits, and where none is sent', async () => {
-  const sender = await begin({ carry: () => new Promise(() => {}) });
-  for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(letter(`letter ${n}`));
-  await expect(sender.send(letter('one more'))).rejects.toMatchObject({ code: 'mail/full' });
-  await sender.send(letter('letter 7'));
+it('rejects a message if the queue is full or mail is disabled', async () => {
+  const sender = await startMail({ carry: () => new Promise(() => {}) });
+  for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(message(`letter ${n}`));
+  await expect(sender.send(message('one more'))).rejects.toMatchObject({ code: 'mail/full' });
+  await sender.send(message('letter 7'));
   const off = new Mail({ store, clock, log: silentLogger, carrier: undefined });
-  await expect(off.send(letter())).rejects.toMatchObject({ code: 'mail/off' });
+  await expect(off.send(message())).rejects.toMatchObject({ code: 'mail/off' });
 });
 
-it('is not begun with options that cannot work', async () => {
-  await expect(createMailTransport(options({ 'mail.from': null }))).rejects.toThrow('mail.from is not');
+it('rejects inconsistent mail options', async () => {
+  await expect(createMailTransport(options({ 'mail.from': null }))).rejects.toThrow('mail.from is missing');
   await expect(createMailTransport(options({ 'mail.user': 'node' }))).rejects.toThrow('mail.passwordFile');
   expect(await createMailTransport(options({ 'mail.server': null }))).toBeUndefined();
 });
 
-it('drops letters to an erased address that wait in memory only', async () => {
-  const sender = await begin({ carry: () => new Promise(() => {}) });
-  for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(letter(`${n}`), { persist: false });
+it('drops unpersisted messages to an erased address', async () => {
+  const sender = await startMail({ carry: () => new Promise(() => {}) });
+  for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(message(`${n}`), { persist: false });
   await sender.erase('Ada@example.org');
-  await expect(sender.send(letter())).resolves.toBeUndefined();
+  await expect(sender.send(message())).resolves.toBeUndefined();
 });

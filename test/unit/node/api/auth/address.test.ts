@@ -9,12 +9,12 @@ function request(socket: object, forwarded?: string): FastifyRequest {
   return { raw: { socket }, headers } as unknown as FastifyRequest;
 }
 
-describe("a visitor's address", () => {
-  it('is that of the connection, whatever the visitor says of herself', () => {
+describe('the client address', () => {
+  it('is the socket’s address, ignoring an untrusted X-Forwarded-For header', () => {
     expect(getRequestClientAddress(request({ remoteAddress: '192.0.2.1' }, '198.51.100.7'), [])).toBe('192.0.2.1');
   });
 
-  it('is what the coordinator says when the request came through the tunnel, so that each is counted by herself', () => {
+  it('is the address that the coordinator forwards for a tunnelled request', () => {
     const tunnel = { remoteAddress: '12D3Koo', remotePeer: '12D3Koo' };
     expect(getRequestClientAddress(request(tunnel, '198.51.100.7'), [])).toBe('198.51.100.7');
     expect(getRequestClientAddress(request(tunnel, '198.51.100.8'), [])).toBe('198.51.100.8');
@@ -22,12 +22,12 @@ describe("a visitor's address", () => {
     expect(getRequestClientAddress(request({}), [])).toBe('unknown');
   });
 
-  it('is what a trusted proxy says, and that of the connection where it comes past the proxy', () => {
+  it('is the forwarded address behind a trusted proxy, and otherwise the socket’s address', () => {
     const proxies = ['127.0.0.1', '192.0.2.0/24'].map(parseCidr);
     expect(getRequestClientAddress(request({ remoteAddress: '127.0.0.1' }, '198.51.100.7'), proxies)).toBe(
       '198.51.100.7',
     );
-    // What she wrote herself stands left of what the proxy added.
+    // A value supplied by the client appears to the left of the one that the proxy appended.
     expect(
       getRequestClientAddress(request({ remoteAddress: '::ffff:127.0.0.1' }, '10.9.9.9, 198.51.100.7'), proxies),
     ).toBe('198.51.100.7');
@@ -37,22 +37,22 @@ describe("a visitor's address", () => {
     expect(getRequestClientAddress(request({ remoteAddress: '127.0.0.1' }), proxies)).toBe('127.0.0.1');
   });
 
-  it('behind a trusted proxy is her own: wrong passwords of one lock nobody else out', async () => {
-    const door = await openDoor({ options: { trustedProxies: ['127.0.0.1'] } });
+  it('distinguishes users behind a trusted proxy, so that one user’s failures do not block others', async () => {
+    const fixture = await openDoor({ options: { trustedProxies: ['127.0.0.1'] } });
     const ann = { email: 'ann@example.org', username: 'ann', password: 'password1' };
-    await door.accounts.signUp(ann);
+    await fixture.accounts.signUp(ann);
     const signIn = async (login: string, password: string, from: string) => {
       const authorization = `Basic ${Buffer.from(`${login}:${password}`).toString('base64')}`;
       const headers = { authorization, 'x-forwarded-for': from };
-      return (await door.inject({ url: '/api/authenticate/baseauth', headers })).statusCode;
+      return (await fixture.inject({ url: '/api/authenticate/baseauth', headers })).statusCode;
     };
     for (let n = 0; n < 61; n++) await signIn(`nobody${n}`, 'guess', '198.51.100.7');
     expect(await signIn('ann', ann.password, '198.51.100.7')).toBe(429);
     expect(await signIn('ann', ann.password, '198.51.100.8')).toBe(200);
-    await door.close();
+    await fixture.close();
   });
 
-  it('is counted apart for each member that states it, and by its /64', async () => {
+  it('is counted separately for each forwarding member, and by IPv6 /64', async () => {
     const app = fastify();
     const deps = { options: { trustedProxies: [] } } as unknown as Parameters<typeof installAuth>[1];
     installAuth(app, deps, { coordinator: () => 'coordinator' });
@@ -67,7 +67,7 @@ describe("a visitor's address", () => {
     expect(await counted('lyon', '2001:db8::1')).not.toBe(await counted('porto', '2001:db8::1'));
   });
 
-  it('is not guessed when an option names a range that is none: the node does not start', () => {
+  it('requires valid trustedProxies ranges, or the node does not start', () => {
     const deps = { options: { trustedProxies: ['localhost'] } } as unknown as Parameters<typeof installAuth>[1];
     expect(() => installAuth(fastify(), deps)).toThrow(expect.objectContaining({ code: 'address/bad-range' }));
   });

@@ -4,17 +4,17 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { defineErrors } from '../../../../../protocol/runtime/errors.js';
 import { type Door, MASTER_KEY, openDoor } from '../../../../fixtures/node/api/auth/door.js';
 
-const errors = defineErrors('test-door', {
+const errors = defineErrors('test-api', {
   busy: { kind: 'unavailable', say: 'Busy with {what}.', mend: 'Wait.' },
   full: { kind: 'no-space', say: 'The disk is full.', mend: '' },
   broken: { kind: 'internal', say: 'The secret is {secret}.', mend: '' },
 });
 
-let door: Door;
+let fixture: Door;
 const headers = { 'x-api-key': MASTER_KEY };
 
 beforeAll(async () => {
-  door = await openDoor({
+  fixture = await openDoor({
     options: { name: 'Universität Uppsala' },
     server: {
       routes: [
@@ -29,9 +29,9 @@ beforeAll(async () => {
     },
   });
 });
-afterAll(() => door.close());
+afterAll(() => fixture.close());
 
-describe('every failure has Galaxy’s shape', () => {
+describe('errors in Galaxy’s format', () => {
   it.each([
     ['GET', '/api/nonsense', 404, 404001],
     ['GET', '/api', 404, 404001],
@@ -51,49 +51,49 @@ describe('every failure has Galaxy’s shape', () => {
     ['GET', '/api/test/bug', 500, 500001],
     ['POST', '/user/reset_password', 501, 501001],
   ] as const)('%s %s: %i, %i', async (method, url, status, code) => {
-    const answer = await door.inject({ method, url, headers });
-    expect(answer.headers['content-type']).toMatch(/^application\/json/);
-    expect([answer.statusCode, answer.json().err_code]).toEqual([status, code]);
-    expect(answer.json().err_msg).toMatch(/\S/);
-    expect(answer.headers['x-galaxy-node']).toBe(`Universit?t Uppsala (${door.peerId})`);
+    const response = await fixture.inject({ method, url, headers });
+    expect(response.headers['content-type']).toMatch(/^application\/json/);
+    expect([response.statusCode, response.json().err_code]).toEqual([status, code]);
+    expect(response.json().err_msg).toMatch(/\S/);
+    expect(response.headers['x-galaxy-node']).toBe(`Universit?t Uppsala (${fixture.peerId})`);
   });
 
-  it('says when to come again', async () => {
-    const answer = await door.inject({ method: 'GET', url: '/api/test/busy' });
-    expect(answer.headers['retry-after']).toBe('5');
-    expect(answer.json().err_msg).toBe('Busy with a test. Wait.');
+  it('a temporary error includes Retry-After', async () => {
+    const response = await fixture.inject({ method: 'GET', url: '/api/test/busy' });
+    expect(response.headers['retry-after']).toBe('5');
+    expect(response.json().err_msg).toBe('Busy with a test. Wait.');
   });
 
-  it('tells nothing of the inside, and logs it', async () => {
+  it('an internal error is logged, and its details are not sent to the client', async () => {
     for (const url of ['/api/test/bug', '/api/test/broken']) {
-      const answer = await door.inject({ method: 'GET', url });
-      expect(answer.statusCode).toBe(500);
-      expect(answer.body).not.toMatch(/secret|hunter2/);
+      const response = await fixture.inject({ method: 'GET', url });
+      expect(response.statusCode).toBe(500);
+      expect(response.body).not.toMatch(/secret|hunter2/);
     }
-    expect(door.logged.filter((line) => line.startsWith('request failed'))).toHaveLength(3);
+    expect(fixture.logged.filter((line) => line.startsWith('request failed'))).toHaveLength(3);
   });
 
   it.each([
     ['{"a":', 'application/json'],
     ['{"__proto__": {"admin": true}}', 'application/json'],
     ['a=1', 'application/x-unknown'],
-  ])('a body of %s as %s is refused with a reason', async (payload, type) => {
+  ])('a body of %s as %s is rejected with a reason', async (payload, type) => {
     const sent = { method: 'POST' as const, url: '/api/test/echo', payload, headers: { 'content-type': type } };
-    const answer = await door.inject(sent);
-    expect([answer.statusCode, answer.json().err_code]).toEqual([400, 400008]);
+    const response = await fixture.inject(sent);
+    expect([response.statusCode, response.json().err_code]).toEqual([400, 400008]);
   });
 
-  it('an empty body with the JSON type is no body', async () => {
+  it('an empty JSON body is treated as absent', async () => {
     const sent = {
       method: 'POST' as const,
       url: '/api/test/echo',
       payload: '',
       headers: { 'content-type': 'application/json' },
     };
-    expect((await door.inject(sent)).json()).toEqual({ body: null });
+    expect((await fixture.inject(sent)).json()).toEqual({ body: null });
   });
 
-  it('a body over the limit is refused', async () => {
+  it('a body over the limit is rejected', async () => {
     const payload = JSON.stringify({ a: 'x'.repeat(17 * 2 ** 20) });
     const sent = {
       method: 'POST' as const,
@@ -101,14 +101,14 @@ describe('every failure has Galaxy’s shape', () => {
       payload,
       headers: { 'content-type': 'application/json' },
     };
-    const answer = await door.inject(sent);
-    expect([answer.statusCode, answer.json().err_code]).toEqual([413, 413001]);
+    const response = await fixture.inject(sent);
+    expect([response.statusCode, response.json().err_code]).toEqual([413, 413001]);
   });
 });
 
-describe('what the client asks at its start', () => {
-  it('is answered in the right shape', async () => {
-    const json = async (url: string) => (await door.inject({ method: 'GET', url })).json();
+describe('the client’s start-up requests', () => {
+  it('return responses in the expected format', async () => {
+    const json = async (url: string) => (await fixture.inject({ method: 'GET', url })).json();
     expect(await json('/api/version')).toEqual({ version_major: '25.1', version_minor: '2', extra: {} });
     expect(await json('/api/configuration')).toMatchObject({ brand: 'Universität Uppsala', require_login: true });
     expect((await json('/api/genomes'))[0]).toEqual(['unspecified (?)', '?']);
@@ -127,8 +127,8 @@ describe('what the client asks at its start', () => {
     });
   });
 
-  it('datatypes as names, as details and as classes', async () => {
-    const json = async (url: string) => (await door.inject({ method: 'GET', url })).json();
+  it('return datatypes as names, details and class mappings', async () => {
+    const json = async (url: string) => (await fixture.inject({ method: 'GET', url })).json();
     expect(await json('/api/datatypes')).toEqual(['bed', 'txt']);
     expect(await json('/api/datatypes?upload_only=False')).toEqual(['bed', 'data', 'txt']);
     expect((await json('/api/datatypes?extension_only=false'))[0]).toMatchObject({
@@ -146,25 +146,25 @@ describe('what the client asks at its start', () => {
     expect(await json('/api/datatypes/txt')).toMatchObject({ extension: 'txt' });
   });
 
-  it('ids are decoded for administrators only', async () => {
+  it('decode ids only for administrators', async () => {
     const url = '/api/configuration/decode/0123456789abcdef';
-    expect((await door.inject({ method: 'GET', url })).json().err_code).toBe(403001);
-    expect((await door.inject({ method: 'GET', url, headers })).json()).toEqual({ decoded_id: '0123456789abcdef' });
+    expect((await fixture.inject({ method: 'GET', url })).json().err_code).toBe(403001);
+    expect((await fixture.inject({ method: 'GET', url, headers })).json()).toEqual({ decoded_id: '0123456789abcdef' });
   });
 });
 
 describe('connections', () => {
-  it('a port that is taken is named', async () => {
-    const { port } = await door.server.start();
+  it('reports a port that is already in use', async () => {
+    const { port } = await fixture.server.start();
     const second = await openDoor({ server: { listen: `127.0.0.1:${port}` } });
     await expect(second.server.start()).rejects.toMatchObject({ code: 'http/port-taken' });
     await second.close();
-    const address = door.server.httpServer.address();
+    const address = fixture.server.httpServer.address();
     expect(address).toMatchObject({ port });
   });
 
-  it('what is not HTTP is answered in the same shape', async () => {
-    const { port } = door.server.httpServer.address() as { port: number };
+  it('responds to non-HTTP data with a Galaxy-format error', async () => {
+    const { port } = fixture.server.httpServer.address() as { port: number };
     const socket = connect(port, '127.0.0.1').setEncoding('utf8');
     socket.write('NONSENSE\r\n\r\n');
     let text = '';
@@ -173,9 +173,9 @@ describe('connections', () => {
     expect(text).toContain('"err_code":400008');
   });
 
-  it('a request may arrive on any stream of bytes', async () => {
+  it('serves a request over any duplex stream', async () => {
     const [ours, theirs] = duplexPair();
-    door.server.httpServer.emit('connection', theirs);
+    fixture.server.httpServer.emit('connection', theirs);
     ours.setEncoding('utf8').write('GET /api/version HTTP/1.1\r\nHost: net.example\r\nConnection: close\r\n\r\n');
     let text = '';
     for await (const chunk of ours) text += chunk;

@@ -5,17 +5,17 @@ import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import { json, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
 import type { Browser } from '../../../../support/browser.js';
 
-let world: World;
+let fixture: World;
 let browser: Browser;
 let account: string;
 
 beforeEach(async () => {
-  world = await openWorld();
-  browser = world.browser();
-  account = await world.signUp(browser);
+  fixture = await openWorld();
+  browser = fixture.browser();
+  account = await fixture.signUp(browser);
   for (const name of ['galaxyhandoff', 'galaxyhandoffdue']) browser.cookies.delete(name);
 });
-afterEach(() => world.close());
+afterEach(() => fixture.close());
 
 const get = (url: string, from = browser) => from.send({ method: 'GET', url, headers: json });
 
@@ -42,14 +42,14 @@ const peerStatus = (peerId: string): PeerStatus => ({
   running: 2,
 });
 
-describe('what the node says of itself', () => {
-  it('is for those who have signed in', async () => {
-    expect((await get('/api/node/status', world.browser())).statusCode).toBe(403);
-    expect((await get('/api/node/datasets', world.browser())).statusCode).toBe(403);
+describe('the node status report', () => {
+  it('requires sign-in', async () => {
+    expect((await get('/api/node/status', fixture.browser())).statusCode).toBe(403);
+    expect((await get('/api/node/datasets', fixture.browser())).statusCode).toBe(403);
   });
 
-  it('has copies, jobs and disk, and no network when it is alone', async () => {
-    world.clock.advance(61_000);
+  it('includes copies, jobs and disk usage, and no network for a standalone node', async () => {
+    fixture.clock.advance(61_000);
     const report = (await get('/api/node/status')).json();
     expect(report).toMatchObject({
       node: { name: 'Uppsala University', state: 'serving', uptimeSeconds: 61, url: 'https://uppsala.example' },
@@ -70,12 +70,12 @@ describe('what the node says of itself', () => {
     });
   });
 
-  it('names peers to everybody, and their load and addresses to administrators', async () => {
-    world.facts.network = {
+  it('lists peers for all users, with load and addresses only for administrators', async () => {
+    fixture.facts.network = {
       name: 'eosc',
       url: 'https://net.example',
       registered: false,
-      heardAt: world.clock.now() - 3000,
+      heardAt: fixture.clock.now() - 3000,
       problem: 'the clock is off',
       reachable: { ok: true, reason: 'fetched and signed' },
       holders: [holder('b', 'Freiburg'), holder('c', 'the main repository', 'repository'), holder('a', 'Brno')],
@@ -106,31 +106,31 @@ describe('what the node says of itself', () => {
       { name: 'Freiburg', kind: 'node', state: 'serving', connected: false, liveness: 'alive', onDemand: true },
     ]);
     expect(report.waitingElsewhere).toEqual([{ name: 'Brno', changes: 3, what: '3 datasets' }]);
-    await world.accounts.grantAdmin(account);
+    await fixture.accounts.grantAdmin(account);
     const details = (await get('/api/node/status')).json().peers[2].details;
     expect(details).toMatchObject({ peerId: 'b', publicUrl: 'https://freiburg.example', slots: 4, running: 2 });
   });
 
-  it('never lists more peers than a page can show', () => {
+  it('lists at most 1000 peers', () => {
     const holders = Array.from({ length: 1500 }, (_, n) => holder(String(n), `institution ${n}`));
     expect(buildPeerReports({ holders, statuses: [] }, false)).toHaveLength(1000);
   });
 });
 
-describe('one’s datasets', () => {
+describe('the user’s datasets', () => {
   const ids = ['1111111111111111', '2222222222222222'] as const;
   beforeEach(async () => {
     const history = '3333333333333333';
-    await world.append(account, 'history.created', { id: history, name: 'work', createdAt: world.clock.now() });
-    await world.append(account, 'account.updated', { id: account, currentHistory: history });
+    await fixture.append(account, 'history.created', { id: history, name: 'work', createdAt: fixture.clock.now() });
+    await fixture.append(account, 'account.updated', { id: account, currentHistory: history });
     for (const [index, id] of ids.entries()) {
       const file = { role: 'primary', path: 'primary', blob: 'b'.repeat(40), size: 100 };
-      await world.append(account, 'dataset.created', {
+      await fixture.append(account, 'dataset.created', {
         id,
         history,
         hid: index + 1,
         uuid: id,
-        createdAt: world.clock.now(),
+        createdAt: fixture.clock.now(),
         name: `dataset ${index + 1}`,
         extension: 'txt',
         content: {
@@ -147,8 +147,8 @@ describe('one’s datasets', () => {
     }
   });
 
-  it('are listed newest first, with who has a copy', async () => {
-    world.facts.durability = {
+  it('are listed newest first, with their holders', async () => {
+    fixture.facts.durability = {
       state: 'safe',
       holders: [{ peer: 'b', name: 'Freiburg', confirmedAt: 5 }],
       copies: 1,
@@ -169,9 +169,9 @@ describe('one’s datasets', () => {
     expect((await get(`/api/node/datasets/${ids[0]}`)).json()).toMatchObject({ id: ids[0], state: 'safe', copies: 1 });
   });
 
-  it('are one’s own alone', async () => {
-    const bob = world.browser();
-    await world.signUp(bob, { email: 'bob@example.org', username: 'bob', password: 'another horse' });
+  it('are hidden from other users', async () => {
+    const bob = fixture.browser();
+    await fixture.signUp(bob, { email: 'bob@example.org', username: 'bob', password: 'another horse' });
     expect((await get(`/api/node/datasets/${ids[0]}`, bob)).statusCode).toBe(404);
     expect((await get('/api/node/datasets/nonsense')).json().err_code).toBe(400009);
     expect((await get('/api/node/datasets', bob)).json().items).toEqual([]);
@@ -179,12 +179,12 @@ describe('one’s datasets', () => {
 });
 
 describe('the page /node', () => {
-  it('comes with its script and style, which are asked for anew after an update', async () => {
-    const page = await world.inject({ method: 'GET', url: '/node' });
+  it('is served with its script and stylesheet, which browsers must revalidate', async () => {
+    const page = await fixture.inject({ method: 'GET', url: '/node' });
     expect([page.statusCode, page.headers['content-type']]).toEqual([200, 'text/html; charset=utf-8']);
     expect(page.headers['x-frame-options']).toBe('SAMEORIGIN');
     for (const [, path] of page.body.matchAll(/(?:src|href)="(\/static\/galaxy-node\/[^"]+)"/g)) {
-      const file = await world.inject({ method: 'GET', url: path as string });
+      const file = await fixture.inject({ method: 'GET', url: path as string });
       expect([path, file.statusCode, file.headers['cache-control']]).toEqual([path, 200, 'public, no-cache']);
     }
   });

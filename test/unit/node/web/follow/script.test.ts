@@ -8,24 +8,28 @@ const FILE = join(packageRoot(), 'node/web/static/follow.js');
 const NODE = 'https://uppsala.example';
 const NETWORK = 'https://net.example';
 
-type Answer = { status: number; headers?: Record<string, string>; body?: object } | 'broken' | 'aborted' | 'hangs';
+type FakeResponse =
+  | { status: number; headers?: Record<string, string>; body?: object }
+  | 'broken'
+  | 'aborted'
+  | 'hangs';
 type Handler = (event?: unknown) => void;
 
-/** As much of a browser as the script touches. Time stands still: what it waits for is let go by the test. */
+/** A minimal fake browser that runs `follow.js`. Timers fire only when the test triggers them. */
 class FakePage {
   readonly asked: { url: string; options: Record<string, unknown> }[] = [];
   readonly wentTo: string[] = [];
   readonly timers: { run: () => void; ms: number; gone: boolean }[] = [];
   banner: { text: string; parts: { tag: string; textContent: string; href?: string; onclick?: Handler }[] } | undefined;
   address: string | undefined;
-  answer: (url: string) => Answer;
+  answer: (url: string) => FakeResponse;
   private readonly window: Record<string, unknown>;
 
   constructor(
     network: object | undefined,
     path = '/histories/list?a=1',
     hash = '',
-    answer: (url: string) => Answer = () => ({ status: 200, body: {} }),
+    answer: (url: string) => FakeResponse = () => ({ status: 200, body: {} }),
   ) {
     const page = this;
     this.answer = answer;
@@ -89,19 +93,19 @@ class FakePage {
     return this.window as never;
   }
 
-  /** A call of the page, as axios makes it. */
+  /** Sends a request from the page with `XMLHttpRequest`, as axios does. */
   call(method: string, url: string): void {
     const request = new this.script.XMLHttpRequest();
     request.open(method, url);
     request.send();
   }
 
-  /** Lets everything go on that is only waiting for promises. */
+  /** Waits until pending promise callbacks have run. */
   async settle(): Promise<void> {
     for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** Lets the script's pauses pass, so often. */
+  /** Fires all pending timers, and repeats this `times` times. */
   async pass(times: number): Promise<void> {
     for (let time = 0; time < times; time++) {
       await this.settle();
@@ -153,43 +157,43 @@ interface XhrLike {
 }
 
 const network = { url: NETWORK, account: '0123456789abcdef' };
-const HOME = `${NETWORK}/api/network/home?to=${encodeURIComponent('/histories/list?a=1')}&account=0123456789abcdef`;
-const GO = `${NETWORK}/network/go?to=%2Fhistories%2Flist%3Fa%3D1`;
-/** With the number of changes that were under way. */
-const WENT = `${GO}#galaxy-moved=0`;
-const ready = { status: 200, body: { ready: true, url: GO, retryAfterMs: 0, reasons: [] } };
-const notYet = { status: 200, body: { ready: false, url: GO, retryAfterMs: 500, reasons: [] } };
+const HOME_URL = `${NETWORK}/api/network/home?to=${encodeURIComponent('/histories/list?a=1')}&account=0123456789abcdef`;
+const GO_URL = `${NETWORK}/network/go?to=%2Fhistories%2Flist%3Fa%3D1`;
+/** The expected navigation target after a move. The fragment is the number of changes that were in progress. */
+const MOVED_URL = `${GO_URL}#galaxy-moved=0`;
+const ready = { status: 200, body: { ready: true, url: GO_URL, retryAfterMs: 0, reasons: [] } };
+const notYet = { status: 200, body: { ready: false, url: GO_URL, retryAfterMs: 500, reasons: [] } };
 
-/** This node is dead, the network lives and gives these answers in turn. */
-function deadNode(...answers: Answer[]): (url: string) => Answer {
+/** Simulates a dead node: requests to it fail, and the network returns the given responses in order. */
+function deadNode(...responses: FakeResponse[]): (url: string) => FakeResponse {
   let turn = 0;
   return (url) => {
     if (!url.startsWith(NETWORK)) return 'broken';
-    const answer = answers[Math.min(turn, answers.length - 1)] as Answer;
+    const answer = responses[Math.min(turn, responses.length - 1)] as FakeResponse;
     turn += 1;
     return answer;
   };
 }
 
 describe('follow.js', () => {
-  it('is at most 8 KB and does nothing on a node that is alone', () => {
+  it('is at most 8 KB and does nothing on a standalone node', () => {
     expect(statSync(FILE).size).toBeLessThanOrEqual(8 * 1024);
     const page = new FakePage(undefined);
     const { fetch } = page.script;
     expect(fetch.toString()).not.toContain('watch');
   });
 
-  it('leaves a page alone whose calls succeed, fail in words, are aborted, or go elsewhere', async () => {
+  it('ignores requests that succeed, return an ordinary error, are aborted or go to another origin', async () => {
     const page = new FakePage(network);
-    const answers: Record<string, Answer> = {
+    const responses: Record<string, FakeResponse> = {
       '/ok': { status: 200 },
       '/gone': { status: 410 },
       '/wrong': { status: 500 },
       '/aborted': 'aborted',
       'https://other.example/x': 'broken',
     };
-    page.answer = (url) => answers[url] ?? 'broken';
-    for (const url of Object.keys(answers)) {
+    page.answer = (url) => responses[url] ?? 'broken';
+    for (const url of Object.keys(responses)) {
       page.call('GET', url);
       await page.script.fetch(url).catch(() => {});
     }
@@ -198,46 +202,46 @@ describe('follow.js', () => {
     expect([page.banner, page.wentTo]).toEqual([undefined, []]);
   });
 
-  it('asks the network when its node is gone, until a home is ready, and goes there', async () => {
+  it('polls the network when the node is unreachable, and navigates once a home node is ready', async () => {
     const page = new FakePage(network);
     page.answer = deadNode(notYet, notYet, ready);
     page.call('GET', '/history/current_history_json');
     await page.settle();
-    expect(page.asked.at(-1)).toMatchObject({ url: HOME, options: { credentials: 'include', cache: 'no-store' } });
+    expect(page.asked.at(-1)).toMatchObject({ url: HOME_URL, options: { credentials: 'include', cache: 'no-store' } });
     expect(page.banner?.text).toBe('Your Galaxy is moving to another node…');
     await page.pass(2);
-    expect(page.asks(HOME)).toBe(3);
-    expect(page.wentTo).toEqual([WENT]);
+    expect(page.asks(HOME_URL)).toBe(3);
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
-  it('says why and how long its node is waited for', async () => {
+  it('shows why and for how long the network is waiting for the node', async () => {
     const page = new FakePage(network);
     const held = { status: 200, body: { ...notYet.body, hold: 'it is waited for 50 s' } };
     page.answer = deadNode(held);
     page.call('GET', '/history/current_history_json');
     await page.settle();
-    expect(page.banner?.text).toBe('Your Galaxy node does not answer: it is waited for 50 s.');
+    expect(page.banner?.text).toBe('Your Galaxy node is not responding: it is waited for 50 s.');
   });
 
-  it('follows fetch just the same, and hands the failure on to the page', async () => {
+  it('also monitors fetch, and passes the error on to the page', async () => {
     const page = new FakePage(network);
     page.answer = deadNode(ready);
     await expect(page.script.fetch('/api/histories')).rejects.toThrow('Failed to fetch');
     await page.settle();
-    expect(page.wentTo).toEqual([WENT]);
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
-  it('goes at once when the node says that the account has moved', async () => {
+  it('navigates immediately when the node reports that the account has moved', async () => {
     const page = new FakePage(network);
     const moved = { status: 410, headers: { 'x-galaxy-moved': `${NETWORK}/network/go` } };
     page.answer = (url) => (url.startsWith(NETWORK) ? ready : url === '/api/version' ? { status: 200 } : moved);
     page.call('GET', '/history/current_history_json');
     await page.settle();
     expect(page.asks('/api/version')).toBe(0);
-    expect(page.wentTo).toEqual([WENT]);
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
-  it('stays when the node answers after all', async () => {
+  it('stays on the page if the node responds again', async () => {
     const page = new FakePage(network);
     let up = false;
     page.answer = (url) => (url.startsWith(NETWORK) ? notYet : up ? { status: 200 } : 'broken');
@@ -249,26 +253,26 @@ describe('follow.js', () => {
     expect([page.banner, page.wentTo]).toEqual([undefined, []]);
   });
 
-  it('counts changes that were under way, each once however often it was tried, and never sends them again', async () => {
+  it('counts each change in progress once despite retries, and never resends it', async () => {
     const page = new FakePage(network);
     page.answer = deadNode(notYet, ready);
     for (let time = 0; time < 3; time++) page.call('PATCH', '/api/upload/resumable_upload/1');
     page.call('POST', '/api/tools');
     page.call('GET', '/api/histories');
     await page.pass(2);
-    expect(page.wentTo).toEqual([`${GO}#galaxy-moved=2`]);
+    expect(page.wentTo).toEqual([`${GO_URL}#galaxy-moved=2`]);
     expect(page.asked.every(({ options }) => (options as { method?: string }).method === undefined)).toBe(true);
   });
 
-  it('tells of them after the arrival, cleans the address, and can be closed', async () => {
-    for (const [count, words] of [
+  it('shows a closable banner about possibly lost changes after the move, and cleans the URL', async () => {
+    for (const [count, text] of [
       ['1', '1 change may'],
       ['2', '2 changes may'],
     ] as const) {
       const page = new FakePage(network, '/histories/list?a=1', `#galaxy-moved=${count}`);
       expect(page.address).toBe('/histories/list?a=1');
       await page.settle();
-      expect(page.banner?.text).toContain(words);
+      expect(page.banner?.text).toContain(text);
       page.banner?.parts.find(({ tag }) => tag === 'button')?.onclick?.();
       expect(page.banner).toBeUndefined();
     }
@@ -277,14 +281,16 @@ describe('follow.js', () => {
     expect([odd.banner, odd.address]).toEqual([undefined, undefined]);
   });
 
-  it('says after the arrival what waits at the former home, until it is back', async () => {
+  it('lists the data that is unavailable after the move, until the former home is back', async () => {
     let waitingElsewhere = [{ name: 'Uppsala', changes: 3, what: '2 datasets and 1 history' }];
     const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body: { waitingElsewhere } }));
     await page.settle();
-    expect(page.banner?.text).toBe('Your Galaxy has moved. 2 datasets and 1 history wait at Uppsala until it is back.');
+    expect(page.banner?.text).toBe(
+      'Your Galaxy has moved. 2 datasets and 1 history are unavailable until Uppsala is back.',
+    );
     waitingElsewhere = [{ name: 'Uppsala', changes: 1, what: '1 dataset' }];
     await page.pass(1);
-    expect(page.banner?.text).toBe('Your Galaxy has moved. 1 dataset waits at Uppsala until it is back.');
+    expect(page.banner?.text).toBe('Your Galaxy has moved. 1 dataset is unavailable until Uppsala is back.');
     waitingElsewhere = [];
     await page.pass(1);
     expect(page.banner).toBeUndefined();
@@ -292,14 +298,14 @@ describe('follow.js', () => {
     expect(page.asks('/api/node/status')).toBe(3);
   });
 
-  it('says nothing after the arrival when nothing stayed behind', async () => {
+  it('shows no banner after the move if all data is available', async () => {
     const page = new FakePage(network, '/', '#galaxy-moved=0', () => ({ status: 200, body: { waitingElsewhere: [] } }));
     await page.pass(3);
     expect([page.banner, page.address]).toEqual([undefined, '/']);
     expect(page.asks('/api/node/status')).toBe(1);
   });
 
-  it("stays at the network's own address when calls get through again, and says what waits when another node answers", async () => {
+  it('stays on the network’s address when requests succeed again, and lists unavailable data if the node changed', async () => {
     const page = new FakePage({ ...network, url: NODE });
     const from = (name: string) => ({ status: 200, headers: { 'x-galaxy-node': name } });
     page.answer = () => from('Uppsala');
@@ -316,38 +322,38 @@ describe('follow.js', () => {
     page.answer = () => ({ ...from('Freiburg'), body: { waitingElsewhere } });
     page.call('GET', '/x');
     await page.settle();
-    expect(page.banner?.text).toContain('2 datasets wait at Uppsala');
+    expect(page.banner?.text).toContain('2 datasets are unavailable until Uppsala is back');
   });
 
-  it('goes nowhere but to the network, whatever the answer names', async () => {
+  it('navigates only to the network, whatever URL the response contains', async () => {
     const page = new FakePage(network);
     page.answer = deadNode({ status: 200, body: { ready: true, url: 'https://evil.example/' } });
     page.call('GET', '/x');
     await page.settle();
-    expect(page.wentTo).toEqual([WENT]);
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
-  it('goes to the network’s address when that is there and does not talk to this page', async () => {
+  it('navigates to the network’s address if it is reachable but its API is blocked for this page', async () => {
     const page = new FakePage(network);
     page.answer = (url) => (url === NETWORK ? { status: 200 } : 'broken');
     page.call('GET', '/x');
     await page.pass(3);
-    expect(page.wentTo).toEqual([WENT]);
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 
-  it('gives up in the end and leaves a link', async () => {
+  it('eventually stops retrying and shows a link', async () => {
     const page = new FakePage(network);
     page.answer = () => 'broken';
     page.call('GET', '/x');
     await page.pass(4);
     expect(page.banner?.text).toMatch(/Neither this Galaxy nor its network can be reached/);
     await page.pass(100);
-    expect(page.asks(HOME)).toBe(90);
-    expect(page.banner?.parts.map(({ tag, href }) => [tag, href])).toEqual([['a', GO]]);
+    expect(page.asks(HOME_URL)).toBe(90);
+    expect(page.banner?.parts.map(({ tag, href }) => [tag, href])).toEqual([['a', GO_URL]]);
     expect(page.wentTo).toEqual([]);
   });
 
-  it('looks after its node when a call takes long', async () => {
+  it('checks the node when a request is slow', async () => {
     const page = new FakePage(network);
     page.answer = (url) => (url === '/quick' ? { status: 200 } : 'hangs');
     page.call('GET', '/quick');
@@ -360,6 +366,6 @@ describe('follow.js', () => {
     page.answer = deadNode(ready);
     watched?.run();
     await page.settle();
-    expect(page.wentTo).toEqual([WENT]);
+    expect(page.wentTo).toEqual([MOVED_URL]);
   });
 });
